@@ -32,6 +32,20 @@ apply --force 1 > /dev/null && sleep 2 && cut_links
 survives "the master's VM survives a switch that reacts after a forced change"
 soon 60 4 "$node: the configured tolerance returns" tolerance
 
+on node1 pvesh set /cluster/options --ha tolerance=10 && soon 30 10 "$node: the tolerance is shorter than the next change" tolerance
+edit "$slow_restart"
+said=$(apply --timeout 40 | while read -r line; do
+    [[ $line == *"raising the HA tolerance"* ]] || { echo "$line"; continue; }
+    unit "$node" stop quorate-cfsd && sleep 4 && echo "quorate-cfsd starts"
+    on "$node" pgrep -fx 'sleep 10' > /dev/null && echo "the change has begun"
+    unit "$node" start quorate-cfsd
+done)
+is "$said" "*quorate-cfsd starts*is in force*" "$node: a change is applied although quorate-cfsd stops before the tolerance is raised"
+isnt "$said" "*the change has begun*" "$node: it has waited for that daemon"
+survives "the VM survives that change"
+on node1 pvesh set /cluster/options --ha tolerance=4 && on "$node" sed -i '/pre-up/d' /etc/network/interfaces
+soon 60 4 "$node: the configured tolerance returns" tolerance
+
 edit '/^iface eth1/a \ pre-up [ -e /run/waited ] || { touch /run/waited; sleep 22; }'$'\n'"$slow_restart"
 { within 60 on "$node" pgrep -fx 'sleep 22' > /dev/null && unit "$node" restart quorate-lrmd; } &
 is "$(apply --timeout 40)" "*is in force*" "$node: a slow change is applied with --timeout"

@@ -62,26 +62,36 @@ network_announce_outage(Ops *ops, int timeout_s)
     return planned_outage_announce(outage_s(ops, timeout_s));
 }
 
-/* Returns: (transfer full) (nullable): an online node with HA VMs whose lease lacks @extra_s.
+/* The lease of each online node with HA VMs includes @extra_s.
  * An LRM before cluster version 5 ignores the announcement. */
-static char *
-find_unraised(Ops *ops, CfsClient *cfs, int extra_s)
+static bool
+check_raised(Ops *ops, CfsClient *cfs, int extra_s, GError **error)
 {
-    g_autoptr(HaTimes) times = ha_times_read(cfs, NULL);
+    g_autoptr(HaTimes) times = ha_times_read(cfs, error);
     g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
     bool all_follow = cluster_version_at_least(cfs, 5);
 
-    for (guint i = 0; times != NULL && i < times->nodes->len; i++) {
+    if (times == NULL) {
+        g_prefix_error(error, "cannot read the HA tolerance: ");
+        return false;
+    }
+    if (!g_hash_table_contains(online, ops->node)) {
+        return q_set_error(error, Q_ERROR_TIMEOUT,
+                           "%s lost its quorum before the HA tolerance was raised", ops->node);
+    }
+    for (guint i = 0; i < times->nodes->len; i++) {
         const HaNodeTimes *node = times->nodes->pdata[i];
 
         if ((strcmp(node->node, ops->node) == 0 || all_follow)
             && g_hash_table_contains(online, node->node)
             && node->in_force.local_end_ms - times->configured.local_end_ms < extra_s * 1000L
             && has_ha_vms(cfs, node->node)) {
-            return g_strdup(node->node);
+            return q_set_error(
+                error, Q_ERROR_TIMEOUT,
+                "%s runs HA VMs, and its quorate-lrmd has not raised the HA tolerance", node->node);
         }
     }
-    return NULL;
+    return true;
 }
 
 bool
@@ -98,19 +108,19 @@ network_await_tolerance(Ops *ops, int timeout_s, GError **error)
     ops_log(ops, "raising the HA tolerance by %d s for the change", extra_s);
     QWait wait = q_wait_begin(RAISE_MS, POLL_MS);
     int64_t raised_ms = q_clock_mono_ms();
-    g_autofree char *late = g_strdup(ops->node);
+    g_autoptr(GError) obstacle = NULL;
     while (q_wait_pause(&wait, NULL)) {
-        char *unraised = find_unraised(ops, cfs, extra_s);
+        GError *why = NULL;
 
-        if (unraised != NULL) {
-            g_free(late);
-            late = unraised;
+        if (!check_raised(ops, cfs, extra_s, &why)) {
+            g_clear_error(&obstacle);
+            obstacle = why;
             raised_ms = q_clock_mono_ms();
         } else if (q_clock_mono_ms() - raised_ms >= IN_FORCE_MS) {
             return true;
         }
     }
-    return q_set_error(error, Q_ERROR_TIMEOUT,
-                       "%s runs HA VMs, and its quorate-lrmd has not raised the HA tolerance",
-                       late);
+    return q_wrap_error(error, obstacle, Q_ERROR_TIMEOUT, "%s",
+                        obstacle != NULL ? obstacle->message
+                                         : "the HA tolerance was not raised in time");
 }

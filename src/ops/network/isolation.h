@@ -5,9 +5,8 @@
 /* Keeps HA VMs running while a network change cuts a node off from the cluster.
  * @timeout_s is the option --timeout, or 0. */
 
-enum {
-    NETWORK_TIMEOUT_S = 30
-}; /* in passive mode, a link can stay blocked for 20 s after a loss */
+/* In passive mode, a link can stay blocked for 20 s after a loss. */
+enum { NETWORK_TIMEOUT_S = 30 };
 
 /** network_isolation_limit_ms: how long the node may be cut off before the change is rolled back;
  *  0 if it runs no HA VMs */
@@ -17,5 +16,5 @@ int network_isolation_limit_ms(Ops *ops, int timeout_s);
 PlannedOutage *network_announce_outage(Ops *ops, int timeout_s);
 
 /** network_await_tolerance: until the nodes with HA VMs have raised their tolerance.
- *  Errors: Q_ERROR_TIMEOUT names one that has not */
+ *  Errors: Q_ERROR_TIMEOUT names one that has not, or says why that is unknown */
 bool network_await_tolerance(Ops *ops, int timeout_s, GError **error);
