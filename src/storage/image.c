@@ -1,4 +1,5 @@
 #include "storage/image.h"
+#include <errno.h>
 #include <gio/gio.h>
 #include <signal.h>
 #include <string.h>
@@ -140,6 +141,54 @@ storage_image_look(const char *path, const char *format, StorageImage *image, GE
     image->format = g_strdup(found);
     image->size_bytes = q_json_int(info, "virtual-size", 0);
     return true;
+}
+
+/* ------------------------------------------------------------------ damage */
+
+/* @said: the standard error of qemu-img. An error of the host says nothing about the image. */
+static bool
+blames_image(const char *said)
+{
+    static const int of_host[] = { EACCES, EPERM,  ENOENT, ENOTDIR, EIO,
+                                   ENOMEM, EMFILE, ENFILE, ENOSYS };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(of_host); i++) {
+        if (strstr(said, strerrordesc_np(of_host[i])) != NULL) {
+            return false;
+        }
+    }
+    return strstr(said, "Could not open '") != NULL;
+}
+
+StorageImageDamage
+storage_image_damage(const char *path)
+{
+    const char *argv[] = { "qemu-img", "info", "-U", "--output=json", "-f", "qcow2", path, NULL };
+    const QSandbox sandbox = { .input = path };
+    const QRunOptions options = { .stall_ms = CHECK_MS };
+    g_autofree char *out = NULL, *said = NULL, *report = NULL, *errors = NULL;
+    int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, NULL);
+    g_autoptr(JsonObject) info = status == 0 ? q_json_parse_object(out, -1, NULL) : NULL;
+
+    if (info == NULL) {
+        return status == 1 && blames_image(said) ? STORAGE_IMAGE_BAD_HEADER
+                                                 : STORAGE_IMAGE_NO_DAMAGE;
+    }
+    JsonObject *specific = q_json_object(info, "format-specific");
+    JsonObject *data = specific != NULL ? q_json_object(specific, "data") : NULL;
+    if (data != NULL && q_json_bool(data, "corrupt", false)) {
+        return STORAGE_IMAGE_BAD_HEADER;
+    }
+    /* Lazy reference counts are wrong after a crash, until QEMU rebuilds them. */
+    argv[1] = "check";
+    if (q_json_bool(info, "dirty-flag", false)
+        || q_sandbox_run(&sandbox, argv, &options, &report, &errors, NULL) <= CHECK_FINE) {
+        return STORAGE_IMAGE_NO_DAMAGE;
+    }
+    /* Severe damage makes the check fail, and it still reports what it has found. */
+    g_autoptr(JsonObject) check = q_json_parse_object(report, -1, NULL);
+    return check != NULL && q_json_int(check, "corruptions", 0) > 0 ? STORAGE_IMAGE_BAD_TABLES
+                                                                    : STORAGE_IMAGE_NO_DAMAGE;
 }
 
 /* ------------------------------------------------------------------ copying */

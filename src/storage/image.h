@@ -25,6 +25,15 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageImage, storage_image_clear)
  */
 bool storage_image_look(const char *path, const char *format, StorageImage *image, GError **error);
 
+typedef enum {
+    STORAGE_IMAGE_NO_DAMAGE,  /* or the check could not be made */
+    STORAGE_IMAGE_BAD_HEADER, /* QEMU does not open it for writing */
+    STORAGE_IMAGE_BAD_TABLES, /* also reported in error while a program writes to it */
+} StorageImageDamage;
+
+/** storage_image_damage: checks the qcow2 image @path, in the same sandbox and without a lock. */
+StorageImageDamage storage_image_damage(const char *path);
+
 typedef struct {
     const char *source, *source_format; /* a path */
     const char *target, *target_format; /* an existing volume: a path, or an address of QEMU */

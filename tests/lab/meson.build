@@ -3,7 +3,7 @@
 own_lab_tests = [
   'partition', 'cfs-stored', 'ha-behaviour', 'ha-daemons', 'ha-times', 'ha-suspend', 'fence-device', 'pvecm-join',
   'ha-waits', 'ha-guest-state', 'ha-urgent', 'daemon-restarts', 'ports',
-  'storage', 'firewall-packets', 'backup', 'newest-copy', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
+  'storage', 'firewall-packets', 'backup', 'newest-copy', 'replica-damage', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
 # These measure times under a load of their own, so each runs alone.
 lab_tests = ['ha-failover', 'daemon-death', 'api-fairness']

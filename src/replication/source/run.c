@@ -543,6 +543,14 @@ run_capture_ask(Run *run)
                              .data = run };
 }
 
+static void
+note_request_to_repeat(Run *run)
+{
+    if (run->stream != NULL && replication_stream_asks_repeat(run->stream)) {
+        run_note_failure(run, RUN_FAILURE_REPEATABLE);
+    }
+}
+
 static bool
 copy(Run *run, GError **error)
 {
@@ -576,9 +584,7 @@ copy(Run *run, GError **error)
     bool done = sent && run_say_finished(run, false, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);
     if (!done) {
-        if (replication_stream_asks_repeat(run->stream)) {
-            run_note_failure(run, RUN_FAILURE_REPEATABLE);
-        }
+        note_request_to_repeat(run);
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
     }
     replication_capture_end(capture, done);
@@ -629,8 +635,11 @@ work(Run *run, GError **error)
         run->chains =
             g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
     }
-    if (!run_ask_target(run, false, error)
-        || (run->chains != NULL && !run_agree_on_snapshots(run, error)) || !copy(run, error)) {
+    if (!run_ask_target(run, false, error)) {
+        note_request_to_repeat(run);
+        return false;
+    }
+    if ((run->chains != NULL && !run_agree_on_snapshots(run, error)) || !copy(run, error)) {
         return false;
     }
     run_repair_end(run);

@@ -9,6 +9,7 @@
 #include "guest/config/history.h"
 #include "guest/power/lifecycle.h"
 #include "replication/core/mode.h"
+#include "replication/replica/damaged.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_restore.h"
 #include "replication/state/files.h"
@@ -566,6 +567,34 @@ drop_run(Receiver *receiver, GError **error)
     return replica_settle(receiver->replica, receiver->set, error);
 }
 
+/* Fails if it has set an image aside. */
+static bool
+check_for_damage(Receiver *receiver, GError **error)
+{
+    release_images(receiver);
+    g_autofree char *damage = damaged_set_aside(receiver->cfs, receiver->set, receiver->replica);
+
+    return damage == NULL || q_set_error(error, Q_ERROR_IO, "%s", damage);
+}
+
+/* If a damaged image has caused @error, that becomes the error. A migration does not wait for the
+ * check. */
+static void
+replace_damaged(Receiver *receiver, GError **error)
+{
+    GError *damage = NULL;
+
+    if (g_error_matches(*error, Q_ERROR, Q_ERROR_IO) && receiver->replica != NULL
+        && !receiver->is_migration && !receive_is_expected(receiver)
+        && receive_check_source(receiver, false, NULL)
+        && !receive_work_long(receiver, check_for_damage, &damage)) {
+        q_warn("VM %u: %s", receiver->vmid, damage->message);
+        g_error_free(*error);
+        *error = damage;
+        receiver->asks_repeat = true;
+    }
+}
+
 static void
 complain(Receiver *receiver, const GError *error)
 {
@@ -671,7 +700,13 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     signal(SIGPIPE, SIG_IGN); /* who has hung up hears no complaint, but leaves work */
     bool done = id != NULL && open_store(&receiver, &error) && receive(&receiver, &error);
     if (!done && error != NULL) {
-        complain(&receiver, error);
+        if (receiver.mode == RECEIVE_SESSION) {
+            complain(&receiver, error); /* the VM's writes wait for that */
+            replace_damaged(&receiver, &error);
+        } else {
+            replace_damaged(&receiver, &error);
+            complain(&receiver, error);
+        }
         q_notice("replication of VM %u from node '%s' (job %s): %s", receiver.vmid, source, job,
                  error->message);
     }

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
+#include "replication/replica/damaged.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"
@@ -217,6 +218,9 @@ choose_start(const Receiver *receiver, Plan *plan, GError **error)
     }
     if (volume->aside_base != NULL) {
         plan->start = forks ? START_FORK_BASE : START_COPY;
+    } else if (receiver->aside_position.branch == 0
+               && damaged_is_image(receiver->set, plan->from)) {
+        plan->start = START_EMPTY; /* a copy with a position has not been edited */
     } else if (forks) {
         plan->start = START_FORK_HEAD;
     } else {

@@ -5,6 +5,7 @@
 #include "block/image_seal.h"
 #include "guest/volume/image_locks.h"
 #include "guest/volume/release.h"
+#include "replication/replica/damaged.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
 #include "storage/fork.h"
@@ -141,6 +142,9 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
     }
     if (volume->file_bytes > 0) {
         return make_file(receiver, volume, there, error);
+    }
+    if (there && !damaged_check_header(volume->path, volume->format, error)) {
+        return false;
     }
     if (there && volume->known
         && !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {

@@ -3,6 +3,8 @@
 #include "base/error_json.h"
 #include "guest/config/file.h"
 #include "replication/wire/holes.h"
+#include "replication/replica/claim.h"
+#include "replication/replica/damaged.h"
 #include "replication/replica/store.h"
 #include "replication/wire/transfer.h"
 #include "replication/verify/verify.h"
@@ -44,6 +46,22 @@ next_request(const Reader *reader, ReplicationMessage *message, GError **error)
                : q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
 
+/* For an image that does not open. Fails if it has been set aside. */
+static bool
+check_for_damage(const Reader *reader, StorageSet *set, const char *volid, GError **error)
+{
+    if (!damaged_is_image(set, volid)) {
+        return true;
+    }
+    replica_end_session_receiver(reader->vmid);
+    g_autoptr(QFileLock) lock = replica_lock(reader->vmid, REPLICA_WAIT_MS, NULL);
+    g_autoptr(Replica) replica =
+        lock != NULL && check_source(reader, NULL) ? replica_read(reader->vmid, reader->job) : NULL;
+    g_autofree char *damage = replica != NULL ? damaged_set_aside(reader->cfs, set, replica) : NULL;
+
+    return damage == NULL || q_set_error(error, Q_ERROR_NOT_FOUND, "%s", damage);
+}
+
 static bool
 open_volume(Reader *reader, const Replica *replica, const char *volid, JsonObject *response,
             GError **error)
@@ -59,9 +77,10 @@ open_volume(Reader *reader, const Replica *replica, const char *volid, JsonObjec
         return q_set_error(error, Q_ERROR_NOT_FOUND, "the replica of '%s' is missing", volid);
     }
     verify_drop_cache(reader->path);
-    reader->image = replication_image_open(reader->path, reader->format, false, error);
+    g_autoptr(GError) cause = NULL;
+    reader->image = replication_image_open(reader->path, reader->format, false, &cause);
     if (reader->image == NULL) {
-        return false;
+        return check_for_damage(reader, set, volid, error) && q_propagate_error(error, &cause);
     }
     g_autofree char *position = data_position_text(replica->now.position);
     json_object_set_string_member(response, "position", position);

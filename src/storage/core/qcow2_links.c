@@ -12,6 +12,7 @@ enum {
     AT_HEADER_LENGTH = 100,
     HEADER_V2_BYTES = 72,
     HEADER_V3_BYTES = 104,
+    FEATURE_CORRUPT = 2,
     FEATURE_DATA_FILE = 4,
     EXTENSION_HEAD_BYTES = 8,
 };
@@ -39,6 +40,13 @@ bool
 qcow2_has_magic(const uint8_t *head, size_t length)
 {
     return length >= HEADER_V3_BYTES && memcmp(head, "QFI\xfb", 4) == 0;
+}
+
+bool
+qcow2_is_marked_corrupt(const uint8_t *head, size_t length)
+{
+    return qcow2_has_magic(head, length) && number_at(head, AT_VERSION, 4) >= 3
+           && (number_at(head, AT_INCOMPATIBLE_FEATURES, 8) & FEATURE_CORRUPT) != 0;
 }
 
 static bool

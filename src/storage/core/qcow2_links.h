@@ -11,6 +11,7 @@ void qcow2_links_clear(Qcow2Links *links);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Qcow2Links, qcow2_links_clear)
 
 bool qcow2_has_magic(const uint8_t *head, size_t length);
+bool qcow2_is_marked_corrupt(const uint8_t *head, size_t length); /* QEMU does not write to it */
 
 /** qcow2_links_parse: @head: the start of a file; one that is not qcow2 names nothing.
  *  Errors: Q_ERROR_INVALID: a name lies outside of @head */
