@@ -32,7 +32,8 @@ apply --force 1 > /dev/null && sleep 2 && cut_links
 survives "the master's VM survives a switch that reacts after a forced change"
 soon 60 4 "$node: the configured tolerance returns" tolerance
 
-on node1 pvesh set /cluster/options --ha tolerance=10 && soon 30 10 "$node: the tolerance is shorter than the next change" tolerance
+on node1 pvesh set /cluster/options --ha tolerance=10 && within 30 on "$node" grep -q 'tolerance 10 s' /var/log/quorate/quorate-lrmd.log
+ok "$node: the tolerance is shorter than the next change"
 edit "$slow_restart"
 said=$(apply --timeout 40 | while read -r line; do
     [[ $line == *"raising the HA tolerance"* ]] || { echo "$line"; continue; }
