@@ -11,6 +11,7 @@
 enum {
     STANDBY_TICKS = 2, /* between two reads of the members by a node that may have to take over */
     REREAD_TICKS = 20, /* in case the watch is not connected */
+    WATCHED_REREAD_TICKS = 6 * REREAD_TICKS, /* of the queue, while the watch is connected */
 };
 
 struct NotifyService {
@@ -22,7 +23,7 @@ struct NotifyService {
     NotifyOutage *outage;
     NotifyDeliverer *deliverer;
     int is_sender; /* atomic */
-    bool was_sender;
+    bool was_sender, is_watching;
     char *outage_failure, *spool_failure, *delivery_failure;
 };
 
@@ -62,10 +63,16 @@ work_with_quorum(NotifyService *service, JsonObject *members)
 }
 
 static void
-forget_cluster(NotifyService *service)
+forget_membership(NotifyService *service)
 {
     g_clear_pointer(&service->quorum, json_object_unref);
     g_clear_pointer(&service->members, json_object_unref);
+}
+
+static void
+forget_cluster(NotifyService *service)
+{
+    forget_membership(service);
     notify_deliverer_invalidate(service->deliverer);
 }
 
@@ -76,8 +83,16 @@ on_change(CfsClient *client, JsonObject *message, gpointer service)
 }
 
 static void
+on_connected(CfsClient *client, gpointer service)
+{
+    ((NotifyService *)service)->is_watching = true;
+    forget_cluster(service);
+}
+
+static void
 on_lost(CfsClient *client, gpointer service)
 {
+    ((NotifyService *)service)->is_watching = false;
     forget_cluster(service);
 }
 
@@ -85,10 +100,14 @@ static bool
 read_cluster(NotifyService *service)
 {
     CfsClient *cfs = service->cfs;
+    bool was_quorate = service->quorum != NULL && q_json_bool(service->quorum, "quorate", false);
 
-    if (service->ticks % REREAD_TICKS == 0 || service->quorum == NULL
-        || !q_json_bool(service->quorum, "quorate", false)) {
-        forget_cluster(service);
+    if (!was_quorate
+        || service->ticks % (service->is_watching ? WATCHED_REREAD_TICKS : REREAD_TICKS) == 0) {
+        notify_deliverer_invalidate(service->deliverer);
+    }
+    if (!was_quorate || service->ticks % REREAD_TICKS == 0) {
+        forget_membership(service);
         service->quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
     } else if (!service->was_sender && service->ticks % STANDBY_TICKS == 0
                && !notify_election_hears_sender(service->election)) {
@@ -139,8 +158,8 @@ run(gpointer data)
     GMainContext *context = g_main_context_new();
 
     g_main_context_push_thread_default(context);
-    cfs_client_watch(cfs_client_new_async(service->program, NULL, on_lost, service), watched, NULL,
-                     on_change, service);
+    cfs_client_watch(cfs_client_new_async(service->program, on_connected, on_lost, service),
+                     watched, NULL, on_change, service);
     g_main_context_pop_thread_default(context);
     for (;; service->ticks++) {
         while (g_main_context_iteration(context, FALSE)) {
