@@ -12,6 +12,7 @@
 #include "guest/qemu/gate.h"
 #include "guest/qemu/poweroff.h"
 #include "ha/host_priv.h"
+#include "ha/watchdog/watchdog_report.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -348,7 +349,7 @@ new_lease_parts(HaHost *host, const char *program)
                               local ? NULL : process, on_lease_news, host);
     if (local) {
         host->watchdog =
-            watchdog_client_new(Q_WATCHDOG_SOCKET, Q_RUN_DIR "/deadlines", on_lease_news, host);
+            watchdog_client_new(Q_WATCHDOG_SOCKET, WATCHDOG_DEADLINES_PATH, on_lease_news, host);
         host->end = ha_local_end_new(on_lease_news, host);
     }
     g_main_context_pop_thread_default(ha_lease_thread_context(host->thread));

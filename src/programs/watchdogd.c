@@ -38,7 +38,7 @@ main(int argc, char **argv)
     g_autofree char *device = q_conf_string("watchdog", "device", "/dev/watchdog");
     WatchdogSettings settings = {
         .socket_path = Q_WATCHDOG_SOCKET,
-        .deadlines_path = Q_RUN_DIR "/deadlines",
+        .deadlines_path = WATCHDOG_DEADLINES_PATH,
         .holder_path = Q_RUN_DIR "/watchdog-holder",
         .report_path = WATCHDOG_REPORT_PATH,
         .measurement_path = Q_STATE_DIR "/watchdog-test",

@@ -11,6 +11,7 @@ ok "the tools are installed" || exit
 edit() { on "$node" sh -c 'sed "$0" /etc/network/interfaces > /etc/network/interfaces.new' "$1"; }
 apply() { on "$node" pvesh set "/nodes/$node/network" "$@" 2>&1; }
 tolerance() { on node1 pvesh get /cluster/ha/times --output-format json | jq ".nodes[] | select(.node == \"$node\") | .tolerance"; }
+has_tolerance() { on "$node" grep 'new HA times' /var/log/quorate/quorate-lrmd.log | tail -n 1 | grep -q "tolerance $1 s"; } # in use
 suspensions() { lab history --json | jq '[.[].suspended[]] | length'; }
 survives() {
     within 60 lab_is_whole && caught_up "$node"
@@ -32,7 +33,7 @@ apply --force 1 > /dev/null && sleep 2 && cut_links
 survives "the master's VM survives a switch that reacts after a forced change"
 soon 60 4 "$node: the configured tolerance returns" tolerance
 
-on node1 pvesh set /cluster/options --ha tolerance=10 && within 30 on "$node" grep -q 'tolerance 10 s' /var/log/quorate/quorate-lrmd.log
+on node1 pvesh set /cluster/options --ha tolerance=10 && within 30 has_tolerance 10
 ok "$node: the tolerance is shorter than the next change"
 edit "$slow_restart"
 said=$(apply --timeout 40 | while read -r line; do
@@ -44,6 +45,11 @@ done)
 is "$said" "*quorate-cfsd starts*is in force*" "$node: a change is applied although quorate-cfsd stops before the tolerance is raised"
 isnt "$said" "*the change has begun*" "$node: it has waited for that daemon"
 survives "the VM survives that change"
+within 90 has_tolerance 10 && edit '/^iface vmbr0/a \ post-up true' && unit "$node" stop quorate-cfsd
+{ sleep 4 && unit "$node" start quorate-cfsd; } &
+is "$(apply --timeout 40)" "*raising the HA tolerance*" "$node: a change that begins without quorate-cfsd waits for it"
+wait $!
+survives "the VM survives that change too"
 on node1 pvesh set /cluster/options --ha tolerance=4 && on "$node" sed -i '/pre-up/d' /etc/network/interfaces
 soon 60 4 "$node: the configured tolerance returns" tolerance
 

@@ -15,5 +15,6 @@
  *               deadlines leave room for late_ms
  *   test        the last measurement, if there is one (watchdog_measure.h)
  */
+#define WATCHDOG_DEADLINES_PATH Q_RUN_DIR "/deadlines" /* empty while it is not armed */
 #define WATCHDOG_REPORT_PATH Q_RUN_DIR "/watchdog-report"
 #define WATCHDOG_REPORT_KEY "ha-watchdog"

@@ -6,6 +6,7 @@
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/times.h"
+#include "sys/file.h"
 #include "sys/service.h"
 #include "sys/wait.h"
 
@@ -168,4 +169,12 @@ ha_watchdog_enable_softdog(GError **error)
             && install(SAMPLES "modules-load.conf", "/etc/modules-load.d/softdog.conf",
                        "systemd-modules-load", error))
            || q_prefix_error(error, "cannot enable the software watchdog: ");
+}
+
+bool
+ha_watchdog_is_armed(void)
+{
+    g_autofree char *deadlines = q_file_read_or_empty(WATCHDOG_DEADLINES_PATH);
+
+    return *deadlines != '\0';
 }

@@ -1,6 +1,9 @@
 #pragma once
 #include "ops/ops.h"
 
+/** ha_watchdog_is_armed: this node has a lease that guards VMs. Needs no daemon. */
+bool ha_watchdog_is_armed(void);
+
 /** ha_watchdog_begin_test: lets the watchdog reset this node, on which no VM may run. */
 bool ha_watchdog_begin_test(Ops *ops, GError **error);
 

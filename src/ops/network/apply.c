@@ -218,6 +218,14 @@ find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **
 }
 
 static bool
+refuse(const GError *cause, GError **error)
+{
+    return q_wrap_error(error, cause, Q_ERROR_BUSY,
+                        "cannot apply the network configuration: %s; try again, or use --force 1",
+                        cause->message);
+}
+
+static bool
 protect_ha_vms(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **error)
 {
     g_autoptr(GError) cause = NULL;
@@ -230,9 +238,7 @@ protect_ha_vms(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GErro
         ops_warn(ops, "%s", cause->message);
         return true;
     }
-    return q_wrap_error(error, cause, Q_ERROR_BUSY,
-                        "cannot apply the network configuration: %s; try again, or use --force 1",
-                        cause->message);
+    return refuse(cause, error);
 }
 
 /* ------------------------------------------------------------------ applying */
@@ -341,6 +347,10 @@ network_apply(Ops *ops, const NetworkApplyOptions *options, GError **error)
     }
     if (!network_can_apply(error) || (!options->dry_run && !recover(ops, error))) {
         return false;
+    }
+    g_autoptr(GError) cause = NULL;
+    if (!options->force && !network_await_cfs(ops, &cause)) {
+        return refuse(cause, error);
     }
     bool pending = access(INTERFACES_PLANNED, F_OK) == 0;
     g_auto(Apply)

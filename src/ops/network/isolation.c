@@ -5,6 +5,7 @@
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/ha/times.h"
+#include "ops/ha/watchdog.h"
 #include "sys/clock.h"
 #include "sys/wait.h"
 
@@ -12,6 +13,7 @@ enum {
     ROLLBACK_S = 50, /* for hooks, a NIC's carrier, a spanning tree's 30 s, and Corosync */
     RAISE_MS = 15000,
     IN_FORCE_MS = 2000, /* S61: from the commit until the holder uses the new times */
+    REJOIN_MS = 3000,   /* for the quorum of a quorate-cfsd that has just started */
     POLL_MS = 200,
 };
 
@@ -31,6 +33,31 @@ has_ha_vms(CfsClient *cfs, const char *node)
         }
     }
     return false;
+}
+
+bool
+network_await_cfs(Ops *ops, GError **error)
+{
+    QWait wait = q_wait_begin(RAISE_MS, POLL_MS);
+    int64_t silent_ms = q_clock_mono_ms();
+
+    while (ha_watchdog_is_armed()) {
+        CfsClient *cfs = ops_cfs(ops, NULL);
+        g_autoptr(JsonObject) quorum =
+            cfs != NULL ? cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL) : NULL;
+
+        silent_ms = quorum == NULL ? q_clock_mono_ms() : silent_ms;
+        if (quorum != NULL
+            && (q_json_bool(quorum, "quorate", false)
+                || q_clock_mono_ms() - silent_ms >= REJOIN_MS)) {
+            break;
+        }
+        if (!q_wait_pause(&wait, NULL)) {
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "%s runs HA VMs, and its quorate-cfsd does not respond", ops->node);
+        }
+    }
+    return true;
 }
 
 /* By default the node rolls back early, because its VMs may be unreachable meanwhile. */
@@ -97,6 +124,9 @@ check_raised(Ops *ops, CfsClient *cfs, int extra_s, GError **error)
 bool
 network_await_tolerance(Ops *ops, int timeout_s, GError **error)
 {
+    if (!network_await_cfs(ops, error)) {
+        return false;
+    }
     CfsClient *cfs = ops_cfs(ops, NULL);
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
 

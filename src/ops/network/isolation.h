@@ -8,6 +8,10 @@
 /* In passive mode, a link can stay blocked for 20 s after a loss. */
 enum { NETWORK_TIMEOUT_S = 30 };
 
+/** network_await_cfs: on a node with HA VMs, nothing else here works while quorate-cfsd restarts.
+ *  Errors: Q_ERROR_TIMEOUT: it does not respond */
+bool network_await_cfs(Ops *ops, GError **error);
+
 /** network_isolation_limit_ms: how long the node may be cut off before the change is rolled back;
  *  0 if it runs no HA VMs */
 int network_isolation_limit_ms(Ops *ops, int timeout_s);

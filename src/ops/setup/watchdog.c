@@ -22,23 +22,15 @@ enum { UDEV_MS = 120000 };
 
 /* ------------------------------------------------------------------ the facts */
 
-/* Disarming a device that HA has armed would let VMs outlive their lease. */
-static bool
-is_armed_for_ha(void)
-{
-    g_autofree char *deadlines = q_file_read_or_empty(Q_RUN_DIR "/deadlines");
-
-    return *deadlines != '\0';
-}
-
 static void
 add_device(Setup *setup, const char *path, const char *current_driver)
 {
     SetupWatchdog device = { .path = setup_keep(setup, g_strdup(path)),
                              .driver = setup_keep(setup, watchdog_device_find_driver(path)) };
-    /* A lab host or container must not arm a device of the machine. */
+    /* A lab host or container must not arm a device of the machine. Disarming one that HA has armed
+     * would let VMs outlive their lease. */
     bool may_arm =
-        !is_armed_for_ha()
+        !ha_watchdog_is_armed()
         && (!setup->facts.shares_system || strcmp(device.driver, WATCHDOG_LAB_DRIVER) == 0);
     g_autoptr(GError) problem = NULL;
 
@@ -51,7 +43,7 @@ add_device(Setup *setup, const char *path, const char *current_driver)
         device.is_busy = problem->code == Q_ERROR_BUSY;
         device.problem = setup_keep(setup, g_strdup(problem->message));
     }
-    if (device.is_busy && device.is_current && is_armed_for_ha()) {
+    if (device.is_busy && device.is_current && ha_watchdog_is_armed()) {
         device.problem = NULL;
     }
     g_array_append_val(setup->watchdogs, device);
@@ -102,7 +94,7 @@ may_be_armed(const Setup *setup)
         return false;
     }
     g_autoptr(HaStatus) status = ha_status_read(ops_cfs(setup->ops, NULL));
-    return is_armed_for_ha() || !g_hash_table_contains(status->requests, setup->facts.node);
+    return ha_watchdog_is_armed() || !g_hash_table_contains(status->requests, setup->facts.node);
 }
 
 void
@@ -144,7 +136,7 @@ setup_gather_watchdog(Setup *setup)
     if (facts->lacks_watchdog && (count > 0 || strcmp(configured, LINK) == 0)) {
         facts->watchdog_choice = SETUP_SOFTDOG;
     } else if (best != NULL && !is_selected(setup, best, configured)
-               && (best->is_current || !is_armed_for_ha())) {
+               && (best->is_current || !ha_watchdog_is_armed())) {
         facts->watchdog_choice = best->driver;
     }
 }
