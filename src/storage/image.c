@@ -161,12 +161,14 @@ blames_image(const char *said)
 }
 
 StorageImageDamage
-storage_image_damage(const char *path)
+storage_image_damage(const char *path, const QRunOptions *limits)
 {
     const char *argv[] = { "qemu-img", "info", "-U", "--output=json", "-f", "qcow2", path, NULL };
     const QSandbox sandbox = { .input = path };
-    const QRunOptions options = { .stall_ms = CHECK_MS };
+    QRunOptions options = limits != NULL ? *limits : (QRunOptions){ 0 };
     g_autofree char *out = NULL, *said = NULL, *report = NULL, *errors = NULL;
+
+    options.stall_ms = CHECK_MS;
     int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, NULL);
     g_autoptr(JsonObject) info = status == 0 ? q_json_parse_object(out, -1, NULL) : NULL;
 
@@ -185,10 +187,14 @@ storage_image_damage(const char *path)
         || q_sandbox_run(&sandbox, argv, &options, &report, &errors, NULL) <= CHECK_FINE) {
         return STORAGE_IMAGE_NO_DAMAGE;
     }
-    /* Severe damage makes the check fail, and it still reports what it has found. */
+    /* Severe damage makes the check fail, and it still reports what it has found. It also opens
+     * more than "info" does: an encryption, or a data file. */
     g_autoptr(JsonObject) check = q_json_parse_object(report, -1, NULL);
-    return check != NULL && q_json_int(check, "corruptions", 0) > 0 ? STORAGE_IMAGE_BAD_TABLES
-                                                                    : STORAGE_IMAGE_NO_DAMAGE;
+    if (check == NULL) {
+        return blames_image(errors) ? STORAGE_IMAGE_BAD_HEADER : STORAGE_IMAGE_NO_DAMAGE;
+    }
+    return q_json_int(check, "corruptions", 0) > 0 ? STORAGE_IMAGE_BAD_TABLES
+                                                   : STORAGE_IMAGE_NO_DAMAGE;
 }
 
 /* ------------------------------------------------------------------ copying */

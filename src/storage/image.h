@@ -2,6 +2,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <glib.h>
+#include "sys/process.h"
 
 /* An image from outside, before anybody trusts it. */
 typedef struct {
@@ -31,8 +32,9 @@ typedef enum {
     STORAGE_IMAGE_BAD_TABLES, /* also reported in error while a program writes to it */
 } StorageImageDamage;
 
-/** storage_image_damage: checks the qcow2 image @path, in the same sandbox and without a lock. */
-StorageImageDamage storage_image_damage(const char *path);
+/** storage_image_damage: checks the qcow2 image @path, in the same sandbox and without a lock.
+ *  @limits: (nullable): only its timeout and its tick count */
+StorageImageDamage storage_image_damage(const char *path, const QRunOptions *limits);
 
 typedef struct {
     const char *source, *source_format; /* a path */

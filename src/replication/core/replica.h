@@ -33,6 +33,7 @@ typedef struct {
 } ReplicaGeneration;
 
 #define REPLICA_FAULT_MISSING "missing"
+#define REPLICA_FAULT_DAMAGED "damaged" /* its qcow2 header */
 #define REPLICA_FAULT_FOREIGN "foreign" /* replaced, or modified by a tool */
 
 typedef struct {

@@ -204,8 +204,10 @@ replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes)
     if (verdict.faulty == NULL) {
         return NULL;
     }
-    return strcmp(verdict.fault, REPLICA_FAULT_MISSING) == 0
-               ? g_strdup_printf("disk '%s' is missing", verdict.faulty)
+    bool is_damaged = strcmp(verdict.fault, REPLICA_FAULT_DAMAGED) == 0;
+    return is_damaged || strcmp(verdict.fault, REPLICA_FAULT_MISSING) == 0
+               ? g_strdup_printf("disk '%s' is %s", verdict.faulty,
+                                 is_damaged ? "damaged" : "missing")
                : g_strdup_printf("disk '%s' was replaced or modified after its last "
                                  "replication" ACCEPT_ADVICE "pvesr accept-copy %u",
                                  verdict.faulty, replica->vmid);

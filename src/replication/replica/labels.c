@@ -1,6 +1,7 @@
 #include "replication/replica/labels.h"
 #include <string.h>
 #include "guest/qemu/changes.h"
+#include "replication/replica/damaged.h"
 #include "replication/replica/durability.h"
 #include "block/image.h"
 #include "replication/replica/store.h"
@@ -306,6 +307,8 @@ copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required, GError
             json_object_set_string_member(faults, volid, REPLICA_FAULT_MISSING);
         } else if (is_foreign(replica, set, volid, &labels[i])) {
             json_object_set_string_member(faults, volid, REPLICA_FAULT_FOREIGN);
+        } else if (damaged_has_bad_header(set, volid)) {
+            json_object_set_string_member(faults, volid, REPLICA_FAULT_DAMAGED);
         }
     }
     json_object_unref(replica->faults);

@@ -13,6 +13,7 @@
 #include "replication/replica/store.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
+#include "storage/core/qcow2_links.h"
 #include "storage/open_volume.h"
 
 /* ------------------------------------------------------------------ the other nodes */
@@ -107,8 +108,7 @@ usable_copies(const PublishedCopies *published, uint32_t vmid, bool former)
 static void
 probe_volume(OwnCopy *own, const char *volid)
 {
-    static const char qcow2_magic[] = "QFI\xfb";
-    char header[sizeof qcow2_magic] = "";
+    uint8_t head[QCOW2_HEAD_BYTES];
     g_autofree char *format = NULL;
     g_autofree char *path = storage_path(own->set, volid, &format, NULL, NULL, NULL);
     bool present = true;
@@ -118,15 +118,18 @@ probe_volume(OwnCopy *own, const char *volid)
         return; /* the storage monitor reports a storage that does not respond */
     }
     int fd = present ? storage_open_volume(path, O_RDONLY, NULL) : -1;
-    ssize_t length = fd >= 0 ? read(fd, header, strlen(qcow2_magic)) : -1;
+    ssize_t length = fd >= 0 ? read(fd, head, sizeof head) : -1;
+    bool is_qcow2 = length > 0 && strcmp(format, "qcow2") == 0;
     if (!present) {
         own_copy_lose(own, "volume '%s' does not exist", volid);
     } else if (length < 0 && errno != EMFILE && errno != ENFILE && errno != ENOMEM) {
         own_copy_lose(own, "'%s' cannot be read: %s", volid, g_strerror(errno));
     } else if (length == 0) {
         own_copy_lose(own, "'%s' is empty", volid);
-    } else if (length > 0 && strcmp(format, "qcow2") == 0 && strcmp(header, qcow2_magic) != 0) {
+    } else if (is_qcow2 && !qcow2_has_magic(head, (size_t)length)) {
         own_copy_lose(own, "'%s' is not a qcow2 image", volid);
+    } else if (is_qcow2 && qcow2_is_marked_corrupt(head, (size_t)length)) {
+        own_copy_lose(own, "QEMU has marked '%s' as corrupt", volid);
     }
     if (fd >= 0) {
         close(fd);

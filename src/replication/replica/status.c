@@ -62,7 +62,7 @@ put_string(JsonObject *row, const char *name, const char *text)
 
 /* The lack of a device may only mean that it is not active, so the inspection decides. */
 static bool
-is_missing(const Replica *replica, StorageSet *set, GPtrArray *volids)
+is_missing_or_damaged(const Replica *replica, StorageSet *set, GPtrArray *volids)
 {
     for (guint i = 0; replica->state == REPLICA_IDLE && i < volids->len; i++) {
         const char *volid = volids->pdata[i];
@@ -70,7 +70,9 @@ is_missing(const Replica *replica, StorageSet *set, GPtrArray *volids)
         if (!replica_has(replica, volid)) {
             continue;
         }
-        if (strcmp(q_json_string(replica->faults, volid, ""), REPLICA_FAULT_MISSING) == 0) {
+        const char *fault = q_json_string(replica->faults, volid, "");
+        if (strcmp(fault, REPLICA_FAULT_MISSING) == 0
+            || strcmp(fault, REPLICA_FAULT_DAMAGED) == 0) {
             return true;
         }
         g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
@@ -108,7 +110,7 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
     put_string(row, "why", why);
 
     if (!replica_usable(replica, sent, &unsent) || outdated != NULL
-        || is_missing(replica, set, needed)) {
+        || is_missing_or_damaged(replica, set, needed)) {
         g_autofree char *change =
             g_strdup_printf("%" G_GINT64_FORMAT " %s", disk_history_serial(context->history),
                             unsent != NULL ? unsent : "");

@@ -567,25 +567,26 @@ drop_run(Receiver *receiver, GError **error)
     return replica_settle(receiver->replica, receiver->set, error);
 }
 
-/* Fails if it has set an image aside. */
+/* Fails if it finds damage. */
 static bool
 check_for_damage(Receiver *receiver, GError **error)
 {
     release_images(receiver);
-    g_autofree char *damage = damaged_set_aside(receiver->cfs, receiver->set, receiver->replica);
+    g_autofree char *damage =
+        damaged_set_aside(receiver->cfs, receiver->set, receiver->replica, NULL);
 
     return damage == NULL || q_set_error(error, Q_ERROR_IO, "%s", damage);
 }
 
-/* If a damaged image has caused @error, that becomes the error. A migration does not wait for the
- * check. */
+/* If a damaged image has caused @error, that becomes the error. A migration whose QEMU has started
+ * here does not wait for the check. */
 static void
 replace_damaged(Receiver *receiver, GError **error)
 {
     GError *damage = NULL;
 
     if (g_error_matches(*error, Q_ERROR, Q_ERROR_IO) && receiver->replica != NULL
-        && !receiver->is_migration && !receive_is_expected(receiver)
+        && !receiver->is_migration && !guest_running(receiver->vmid)
         && receive_check_source(receiver, false, NULL)
         && !receive_work_long(receiver, check_for_damage, &damage)) {
         q_warn("VM %u: %s", receiver->vmid, damage->message);

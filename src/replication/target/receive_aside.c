@@ -218,9 +218,8 @@ choose_start(const Receiver *receiver, Plan *plan, GError **error)
     }
     if (volume->aside_base != NULL) {
         plan->start = forks ? START_FORK_BASE : START_COPY;
-    } else if (receiver->aside_position.branch == 0
-               && damaged_is_image(receiver->set, plan->from)) {
-        plan->start = START_EMPTY; /* a copy with a position has not been edited */
+    } else if (damaged_is_image(receiver->set, plan->from, NULL)) {
+        plan->start = START_EMPTY;
     } else if (forks) {
         plan->start = START_FORK_HEAD;
     } else {

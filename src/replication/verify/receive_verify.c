@@ -12,7 +12,8 @@
 #include "sys/log.h"
 
 /* The target's side of a pass. BEGIN names a volume, HASH requests follow, and the response to
- * FINISH confirms that it was the replica all the time. */
+ * FINISH confirms that it was the replica all the time. A BEGIN with "metadata" only has the qcow2
+ * images checked. */
 
 enum { HASH = REPLICATION_HASH_BYTES };
 
@@ -46,20 +47,44 @@ next_request(const Reader *reader, ReplicationMessage *message, GError **error)
                : q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
 
-/* For an image that does not open. Fails if it has been set aside. */
 static bool
-check_for_damage(const Reader *reader, StorageSet *set, const char *volid, GError **error)
+keep_waiting(const char *out, gpointer stream)
 {
-    if (!damaged_is_image(set, volid)) {
-        return true;
+    return replication_send(stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
+}
+
+/* Returns: (transfer full) (nullable): as damaged_set_aside(). The first check takes no lock. */
+static char *
+find_damage(const Reader *reader, StorageSet *set)
+{
+    const QRunOptions limits = { .tick = keep_waiting, .data = reader->stream };
+    g_autoptr(Replica) seen = replica_read(reader->vmid, reader->job);
+    bool is_damaged = false;
+
+    for (guint i = 0; !is_damaged && seen->now.seq > 0 && i < seen->now.volumes->len; i++) {
+        is_damaged = damaged_is_image(set, seen->now.volumes->pdata[i], &limits);
+    }
+    if (!is_damaged) {
+        return NULL;
     }
     replica_end_session_receiver(reader->vmid);
     g_autoptr(QFileLock) lock = replica_lock(reader->vmid, REPLICA_WAIT_MS, NULL);
-    g_autoptr(Replica) replica =
-        lock != NULL && check_source(reader, NULL) ? replica_read(reader->vmid, reader->job) : NULL;
-    g_autofree char *damage = replica != NULL ? damaged_set_aside(reader->cfs, set, replica) : NULL;
+    if (lock == NULL || !replica_receiver(reader->vmid, NULL) || !check_source(reader, NULL)) {
+        return NULL;
+    }
+    g_autoptr(Replica) replica = replica_read(reader->vmid, reader->job);
+    return damaged_set_aside(reader->cfs, set, replica, &limits);
+}
 
-    return damage == NULL || q_set_error(error, Q_ERROR_NOT_FOUND, "%s", damage);
+static bool
+check_metadata(const Reader *reader, GError **error)
+{
+    g_autoptr(StorageSet) set = storage_set_read(reader->cfs, error);
+    g_autofree char *damage = set != NULL ? find_damage(reader, set) : NULL;
+    g_autoptr(JsonObject) response = json_object_new();
+
+    q_json_set_optional(response, "damage", damage);
+    return set != NULL && replication_send_json(reader->stream, REPLICATION_OK, response, error);
 }
 
 static bool
@@ -77,10 +102,9 @@ open_volume(Reader *reader, const Replica *replica, const char *volid, JsonObjec
         return q_set_error(error, Q_ERROR_NOT_FOUND, "the replica of '%s' is missing", volid);
     }
     verify_drop_cache(reader->path);
-    g_autoptr(GError) cause = NULL;
-    reader->image = replication_image_open(reader->path, reader->format, false, &cause);
+    reader->image = replication_image_open(reader->path, reader->format, false, error);
     if (reader->image == NULL) {
-        return check_for_damage(reader, set, volid, error) && q_propagate_error(error, &cause);
+        return false;
     }
     g_autofree char *position = data_position_text(replica->now.position);
     json_object_set_string_member(response, "position", position);
@@ -103,6 +127,9 @@ begin(Reader *reader, GError **error)
 
     if (request == NULL || !check_source(reader, error)) {
         return false;
+    }
+    if (q_json_bool(request, "metadata", false)) {
+        return check_metadata(reader, error);
     }
     const char *volid = q_json_string(request, "volid", "");
     g_autoptr(Replica) replica = replica_read(reader->vmid, reader->job);
@@ -177,7 +204,8 @@ verify_receive_main(const char *job, const char *source, GIOStream *connection)
     q_log_init("quorate-replica");
     signal(SIGPIPE, SIG_IGN);
     reader.job = id;
-    bool done = id != NULL && cfs != NULL && begin(&reader, &error) && serve(&reader, &error);
+    bool done = id != NULL && cfs != NULL && begin(&reader, &error)
+                && (reader.image == NULL || serve(&reader, &error));
     replication_image_close(reader.image);
     if (error != NULL) {
         g_autoptr(JsonObject) failure = q_error_to_json(error);

@@ -153,10 +153,9 @@ is_unreadable(const uint8_t *hash)
 /* ------------------------------------------------------------------ comparing */
 
 static bool
-open_replica(Run *run, GError **error)
+send_begin(Run *run, JsonObject *request, GError **error)
 {
     g_autofree char *path = g_strconcat(VERIFY_STREAM, run->job->id, NULL);
-    g_autoptr(JsonObject) request = q_json_with_string("volid", run->volumes->pdata[0]);
     g_autoptr(GError) cause = NULL;
     GIOStream *stream =
         run->run->open(run->job->target, run->run->network, path, run->run->data, error);
@@ -172,6 +171,26 @@ open_replica(Run *run, GError **error)
     return cause == NULL
            || q_wrap_error(error, cause, (QError)cause->code, "node '%s': %s", run->job->target,
                            cause->message);
+}
+
+static bool
+open_replica(Run *run, GError **error)
+{
+    g_autoptr(JsonObject) request = q_json_with_string("volid", run->volumes->pdata[0]);
+
+    return send_begin(run, request, error);
+}
+
+bool
+verify_metadata(const ReplicationRun *request, GError **error)
+{
+    g_auto(Run) run = { .run = request, .job = request->job };
+    g_autoptr(JsonObject) begin = json_object_new();
+
+    json_object_set_boolean_member(begin, "metadata", TRUE);
+    const char *damage =
+        send_begin(&run, begin, NULL) ? q_json_string(run.begun, "damage", NULL) : NULL;
+    return damage == NULL || q_set_error(error, Q_ERROR_IO, "%s", damage);
 }
 
 /* Holes cost nothing, so a window is measured in blocks with data. Returns: 0 on failure */

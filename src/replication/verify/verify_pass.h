@@ -36,6 +36,10 @@ enum { VERIFY_UNREADABLE = 0xff };
 /** verify_drop_cache: the page cache would hide what the disk returns. */
 void verify_drop_cache(const char *path);
 
+/** verify_metadata: has the target check its qcow2 images, without a lock on the VM's disks. Fails
+ *  only for damage: a pass reports any other error, and release 0.4.0 refuses the request. */
+bool verify_metadata(const ReplicationRun *request, GError **error);
+
 /** verify_pass: @run has one volume. The caller has begun OPERATION_VERIFY. */
 bool verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error);
 

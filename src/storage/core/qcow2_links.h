@@ -10,6 +10,8 @@ typedef struct {
 void qcow2_links_clear(Qcow2Links *links);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Qcow2Links, qcow2_links_clear)
 
+enum { QCOW2_HEAD_BYTES = 512 }; /* suffice for the next two */
+
 bool qcow2_has_magic(const uint8_t *head, size_t length);
 bool qcow2_is_marked_corrupt(const uint8_t *head, size_t length); /* QEMU does not write to it */
 
