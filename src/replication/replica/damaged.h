@@ -1,20 +1,12 @@
 #pragma once
-#include "cfs/client/client.h"
-#include "replication/core/replica.h"
 #include "storage/storage.h"
 #include "sys/process.h"
 
-/* A qcow2 image with damaged metadata cannot be repaired by writing blocks to it. It is set aside
- * as diverged data, and the next run transfers the disk in full.
- * @limits: (nullable): as for storage_image_damage() */
+/* Finds damage in the metadata of a qcow2 image. Other formats have none. */
 
 /** damaged_has_bad_header: a quick test. QEMU would not open @volid for writing. */
 bool damaged_has_bad_header(StorageSet *set, const char *volid);
 
-/** damaged_is_image: reads all metadata of @volid. Returns: false if that proves nothing */
+/** damaged_is_image: reads all metadata of @volid.
+ *  @limits: (nullable): as for storage_image_damage(). Returns: false if that proves nothing */
 bool damaged_is_image(StorageSet *set, const char *volid, const QRunOptions *limits);
-
-/** damaged_set_aside: the damaged images of @replica. The caller has its lock, and has closed them.
- *  Returns: (transfer full) (nullable): what has become of them; NULL if there is none */
-char *damaged_set_aside(CfsClient *cfs, StorageSet *set, Replica *replica,
-                        const QRunOptions *limits);

@@ -9,7 +9,7 @@
 #include "guest/config/history.h"
 #include "guest/power/lifecycle.h"
 #include "replication/core/mode.h"
-#include "replication/replica/damaged.h"
+#include "replication/replica/damaged_aside.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_restore.h"
 #include "replication/state/files.h"

@@ -5,6 +5,7 @@
 #include "replication/wire/holes.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/damaged.h"
+#include "replication/replica/damaged_aside.h"
 #include "replication/replica/store.h"
 #include "replication/wire/transfer.h"
 #include "replication/verify/verify.h"
