@@ -5,6 +5,7 @@
 #include "guest/effects.h"
 #include "guest/migrate/migrate.h"
 #include "guest/node/ballooning.h"
+#include "guest/node/corrupt_disk.h"
 #include "guest/node/onboot.h"
 #include "guest/node/paused.h"
 #include "guest/node/reconcile.h"
@@ -44,7 +45,29 @@ steward_unref(GuestSteward *steward)
 }
 
 /* QEMU repeats the request: if its storage is still full or offline, the VM pauses again at once.
+ * With a corrupt disk it can never continue. HA then starts it again, from a replica if it has one.
  */
+static bool
+retry_or_kill(const GuestCall *call, GError **error)
+{
+    g_autofree char *corrupt = guest_find_corrupt_disk(call);
+    g_auto(GuestHa) ha = { 0 };
+
+    if (corrupt == NULL) {
+        return guest_resume(call, error);
+    }
+    if (!guest_ha_read(call->cfs, call->vmid, &ha, NULL) || !ha.managed
+        || !g_str_equal(ha.state, "started")) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "QEMU has marked '%s' as corrupt: stop the VM, and repair the image "
+                           "with qemu-img check -r all",
+                           corrupt);
+    }
+    q_warn("VM %u cannot continue, because QEMU has marked '%s' as corrupt: killing it", call->vmid,
+           corrupt);
+    return guest_kill(call, error);
+}
+
 static void
 retry_storage_errors(CfsClient *cfs)
 {
@@ -63,7 +86,7 @@ retry_storage_errors(CfsClient *cfs)
         g_autofree char *status = idle != NULL ? guest_qmp_status(call.vmid, NULL) : NULL;
         g_autoptr(GError) error = NULL;
 
-        if (g_strcmp0(status, "io-error") == 0 && !guest_resume(&call, &error)) {
+        if (g_strcmp0(status, "io-error") == 0 && !retry_or_kill(&call, &error)) {
             q_warn("VM %u: %s", call.vmid, error->message);
         }
     }
