@@ -160,41 +160,82 @@ blames_image(const char *said)
     return strstr(said, "Could not open '") != NULL;
 }
 
-StorageImageDamage
-storage_image_damage(const char *path, const QRunOptions *limits)
+/* (transfer full). The check does not need a backing file, which is outside of the sandbox. */
+static char *
+name_without_backing(const char *path)
 {
-    const char *argv[] = { "qemu-img", "info", "-U", "--output=json", "-f", "qcow2", path, NULL };
-    const QSandbox sandbox = { .input = path };
+    g_autofree char *name = q_sandbox_name(path);
+    g_autoptr(JsonObject) top = q_json_with_string("driver", "qcow2");
+    JsonObject *file = q_json_with_string("driver", "file");
+
+    json_object_set_string_member(file, "filename", name);
+    json_object_set_object_member(top, "file", file);
+    json_object_set_null_member(top, "backing");
+    g_autofree char *text = q_json_object_text(top, Q_JSON_COMPACT);
+    return g_strconcat("json:", text, NULL);
+}
+
+/* Returns: (transfer full) (nullable): the report. Severe damage makes the check fail, and it still
+ * reports what it has found. @said: (out) (transfer full): "" if it was stopped */
+static JsonObject *
+inspect(const char *command, const char *path, const QRunOptions *limits, char **said)
+{
+    g_autofree char *name = name_without_backing(path), *out = NULL;
+    const char *const argv[] = { "qemu-img", command, "-U", "--output=json", name, NULL };
     QRunOptions options = limits != NULL ? *limits : (QRunOptions){ 0 };
-    g_autofree char *out = NULL, *said = NULL, *report = NULL, *errors = NULL;
 
     options.stall_ms = CHECK_MS;
-    int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, NULL);
-    g_autoptr(JsonObject) info = status == 0 ? q_json_parse_object(out, -1, NULL) : NULL;
+    if (q_sandbox_run(&(QSandbox){ .input = path }, argv, &options, &out, said, NULL) < 0) {
+        g_free(*said);
+        *said = g_strdup("");
+        return NULL;
+    }
+    return q_json_parse_object(out, -1, NULL);
+}
+
+static bool
+have_common_error(const char *first, const char *second)
+{
+    g_auto(GStrv) lines = g_strsplit(first, "\n", -1);
+    g_auto(GStrv) others = g_strsplit(second, "\n", -1);
+    g_autoptr(GHashTable) errors = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (g_str_has_prefix(*line, "ERROR")) {
+            g_hash_table_add(errors, *line);
+        }
+    }
+    for (char **line = others; *line != NULL; line++) {
+        if (g_hash_table_contains(errors, *line)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+storage_image_is_damaged(const char *path, const QRunOptions *limits)
+{
+    g_autofree char *said = NULL, *first_said = NULL, *second_said = NULL;
+    g_autoptr(JsonObject) info = inspect("info", path, limits, &said);
 
     if (info == NULL) {
-        return status == 1 && blames_image(said) ? STORAGE_IMAGE_BAD_HEADER
-                                                 : STORAGE_IMAGE_NO_DAMAGE;
-    }
-    JsonObject *specific = q_json_object(info, "format-specific");
-    JsonObject *data = specific != NULL ? q_json_object(specific, "data") : NULL;
-    if (data != NULL && q_json_bool(data, "corrupt", false)) {
-        return STORAGE_IMAGE_BAD_HEADER;
+        return blames_image(said);
     }
     /* Lazy reference counts are wrong after a crash, until QEMU rebuilds them. */
-    argv[1] = "check";
-    if (q_json_bool(info, "dirty-flag", false)
-        || q_sandbox_run(&sandbox, argv, &options, &report, &errors, NULL) <= CHECK_FINE) {
-        return STORAGE_IMAGE_NO_DAMAGE;
+    if (q_json_bool(info, "dirty-flag", false)) {
+        return false;
     }
-    /* Severe damage makes the check fail, and it still reports what it has found. It also opens
-     * more than "info" does: an encryption, or a data file. */
-    g_autoptr(JsonObject) check = q_json_parse_object(report, -1, NULL);
-    if (check == NULL) {
-        return blames_image(errors) ? STORAGE_IMAGE_BAD_HEADER : STORAGE_IMAGE_NO_DAMAGE;
+    /* The check opens more than "info" does: an encryption, or a data file. */
+    g_autoptr(JsonObject) first = inspect("check", path, limits, &first_said);
+    if (first == NULL || q_json_int(first, "corruptions", 0) == 0) {
+        return first == NULL && blames_image(first_said);
     }
-    return q_json_int(check, "corruptions", 0) > 0 ? STORAGE_IMAGE_BAD_TABLES
-                                                   : STORAGE_IMAGE_NO_DAMAGE;
+    /* A writer keeps the image consistent at each moment. A check reads the tables at different
+     * moments, so it can report a cluster that is just being allocated, but not twice. */
+    g_autoptr(JsonObject) second = inspect("check", path, limits, &second_said);
+    return second != NULL && q_json_int(second, "corruptions", 0) > 0
+           && have_common_error(first_said, second_said);
 }
 
 /* ------------------------------------------------------------------ copying */

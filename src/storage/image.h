@@ -26,15 +26,14 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageImage, storage_image_clear)
  */
 bool storage_image_look(const char *path, const char *format, StorageImage *image, GError **error);
 
-typedef enum {
-    STORAGE_IMAGE_NO_DAMAGE,  /* or the check could not be made */
-    STORAGE_IMAGE_BAD_HEADER, /* QEMU does not open it for writing */
-    STORAGE_IMAGE_BAD_TABLES, /* also reported in error while a program writes to it */
-} StorageImageDamage;
-
-/** storage_image_damage: checks the qcow2 image @path, in the same sandbox and without a lock.
- *  @limits: (nullable): only its timeout and its tick count */
-StorageImageDamage storage_image_damage(const char *path, const QRunOptions *limits);
+/**
+ * storage_image_is_damaged: checks the metadata of the qcow2 image @path, in the same sandbox. It
+ *   takes no lock, and another program may write to the image.
+ * @limits: (nullable): only its timeout and its tick count
+ *
+ * Returns: also false if the check could not be made
+ */
+bool storage_image_is_damaged(const char *path, const QRunOptions *limits);
 
 typedef struct {
     const char *source, *source_format; /* a path */

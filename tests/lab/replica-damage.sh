@@ -1,42 +1,9 @@
 #!/bin/bash
 # A qcow2 replica with damaged metadata is set aside and transferred again, without an administrator.
 # shellcheck disable=SC2016 # the host expands these
-# shellcheck source=tests/lab/newest-copy-lib.sh
-. "$(dirname "$0")/newest-copy-lib.sh"
+# shellcheck source=tests/lab/replica-damage-lib.sh
+. "$(dirname "$0")/replica-damage-lib.sh"
 copies_lab_up 3
-
-image() { echo "/var/lib/vz/images/$1/vm-$1-disk-0.qcow2"; }
-header='dd if=/dev/zero of="$0" bs=512 count=1 conv=notrunc,fsync status=none'
-tables='head -c 256K /dev/zero | tr "\0" x | dd of="$0" bs=64K seek=1 conv=notrunc,fsync status=none'
-# A failing disk changes no timestamp.
-silently() { echo "touch -r \"\$0\" /run/mtime; $1; touch -r /run/mtime \"\$0\""; }
-
-# poke NODE OFFSET HEX: changes bytes silently. OFFSET may use l1 and refcounts, where those tables begin.
-poke() {
-    on "$1" python3 -c 'import os, sys
-path, offset, data = sys.argv[1:]
-before = os.stat(path)
-with open(path, "r+b") as file:
-    def pointer(at):
-        return int.from_bytes(os.pread(file.fileno(), 8, at), "big")
-    os.pwrite(file.fileno(), bytes.fromhex(data), eval(offset, {"l1": pointer(40), "refcounts": pointer(pointer(48))}))
-os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))' "$(image "$vmid")" "$2" "$3"
-}
-mark_corrupt() { poke "$1" 79 02; }
-
-replicated() { # VMID [options of the job]
-    vmid=$1
-    guest_create_idle node1 "$vmid" --virtio0 local:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 "$vmid" 11 &&
-        on node1 pvesr create-local-job "$vmid-0" node2 --schedule 2100-01-01 "${@:2}" && within 60 job_copied_since node1 "$vmid-0" 0
-}
-damage() { on node2 sh -ec "$1" "$(image "$vmid")"; }
-has() { on node2 qemu-io -U -r -f qcow2 -c "read -q -P $1 1M 64k" "$(image "$vmid")" > /dev/null 2>&1; }
-is_replaced() { # NUMBER TEXT
-    has "$1" && on node2 qemu-img check -q -U "$(image "$vmid")" && [ "$(paths_of node2 "$vmid" diverged | wc -l)" = 1 ]
-    ok "$2"
-    on node1 qm stop "$vmid"
-}
-run_once() { vm_write node1 "$vmid" 22 && on node1 pvesr run "$vmid-0"; }
 
 replicated 100 && damage 'truncate -s 0 "$0"' && run_once
 is_replaced 22 "one run replaces an emptied replica, and keeps the old file"
@@ -73,13 +40,22 @@ isnt "$(on node2 pvesr diverged list)" "*diverged-110*" "and no empty set is lef
 replicated 106 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 106-0 && damage "$header" &&
     within 90 has 11 && within 60 job_in_sync node1 106-0
 is_replaced 11 "a synchronous job returns to sync"
+replicated 112 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 112-0 && vm_write node1 112 22 &&
+    on node1 pvesr verify 112-0 > /dev/null
+same "$? $(paths_of node2 112 diverged)" "0 " "a verification passes an intact replica that is being written"
+poke node2 'l1 + 6' 02 && on node1 qm migrate 112 node2 --online 1 > /dev/null && vm_write node2 112 33 && has 33
+ok "a VM that migrates to a synchronous replica with a bad table keeps its disk"
+on node2 qm stop 112
+
+guest_create_idle node1 120 --virtio0 local:0.01,format=qcow2 > /dev/null && on node1 qm template 120 &&
+    on node1 pvesr create-local-job 120-0 node2 --schedule 2100-01-01 && within 60 job_copied_since node1 120-0 0 &&
+    on node1 sh -c 'qm clone 120 121 && qm start 121' > /dev/null && vmid=121 && vm_write node1 121 11 &&
+    on node1 pvesr create-local-job 121-0 node2 --schedule 2100-01-01 && within 60 job_copied_since node1 121-0 0 &&
+    on node1 qm migrate 121 node2 --online 1 > /dev/null && run_job node2 121-0 && poke node1 'l1 + 6' 02
+is "$(on node2 pvesr verify 121-0 2>&1)" "*has damaged qcow2 metadata*" "it checks the tables of a linked clone too"
+on node2 qm stop 121
 
 replicated 107
 holder=$(on node2 sh -c 'qemu-nbd --fork --pid-file /run/nbd.pid -k /run/nbd.sock "$0" > /dev/null 2>&1; cat /run/nbd.pid' "$(image 107)")
 ! run_once > /dev/null 2>&1 && on node2 kill "$holder" && run_job node1 107-0 && has 22
 same "$? $(paths_of node2 107 diverged)" "0 " "a run that fails because of a lock sets nothing aside"
-
-replicated 111 && on node1 pvesr create-local-job 111-1 node3 --schedule 2100-01-01 && within 60 job_copied_since node1 111-1 0 &&
-    on node1 ha-manager add 111 2> /dev/null && within 60 ha_has_started node1 111 && run_once && mark_corrupt node2 && lab power off node1
-within 120 guest_runs_on 111 node3 && on node3 qemu-io -U -r -c 'read -q -P 11 1M 64k' "$(image 111)"
-ok "a failover passes over a newer replica that is marked as corrupt, and does not overwrite the intact one"

@@ -18,6 +18,7 @@
 #include "replication/replica/stale.h"
 #include "replication/replica/store.h"
 #include "replication/state/volumes.h"
+#include "replication/verify/verify_pass.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
@@ -28,7 +29,9 @@
 enum {
     ATTEMPTS = 5,
     REPLICA_MS = 10000,
-    BEFORE_MS = 20000, /* an earlier move still cleans up */
+    CHECK_RUNNING_MS = 20000, /* for the metadata of the replica */
+    CHECK_STOPPED_MS = 2000,  /* the same, while HA may be relocating the VM */
+    BEFORE_MS = 20000,        /* an earlier move still cleans up */
 };
 
 struct ReplicationMove {
@@ -317,6 +320,25 @@ suspend_sync(ReplicationMove *move, GError **error)
     return move->suspended != NULL;
 }
 
+/* The VM would lose its disk on a replica with a bad qcow2 table. The target sets such an image
+ * aside. Returns: whether the disks have to be copied for that reason */
+static bool
+finds_damaged_replica(const ReplicationMove *move)
+{
+    int limit_ms = guest_running(move->job->vmid) ? CHECK_RUNNING_MS : CHECK_STOPPED_MS;
+    g_autoptr(GError) damage = NULL;
+    bool has_qcow2 = false;
+
+    for (guint i = 0; i < move->volumes->len; i++) {
+        has_qcow2 = has_qcow2 || g_str_has_suffix(move->volumes->pdata[i], ".qcow2");
+    }
+    if (move->own || !has_qcow2 || verify_metadata(&move->run, limit_ms, &damage)) {
+        return false;
+    }
+    move->run.say(damage->message, move->run.data);
+    return true;
+}
+
 ReplicationMove *
 replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
                      const char *targetstorage, int64_t kib_s, bool may_stay_in_sync,
@@ -328,7 +350,8 @@ replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *targe
 
     if (move != NULL
         && ((move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL
-            || !((may_stay_in_sync && ask_session(move, "check", NULL))
+            || !((!finds_damaged_replica(move) && may_stay_in_sync
+                  && ask_session(move, "check", NULL))
                  || suspend_sync(move, error)))) {
         g_clear_pointer(&move, move_free);
     }

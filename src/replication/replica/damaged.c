@@ -2,7 +2,6 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/volume/image_locks.h"
 #include "storage/core/qcow2_links.h"
 #include "storage/handle.h"
 #include "storage/image.h"
@@ -43,17 +42,6 @@ damaged_is_image(StorageSet *set, const char *volid, const QRunOptions *limits)
 {
     g_autofree char *path = qcow2_path(set, volid);
 
-    if (path == NULL || !storage_check_beneath(set, volid, NULL, "qcow2", NULL)) {
-        return false;
-    }
-    if (damaged_has_bad_header(set, volid)) {
-        return true;
-    }
-    bool had_writer = image_is_locked(path, IMAGE_WRITER);
-    StorageImageDamage damage = storage_image_damage(path, limits);
-
-    /* A writer has some of the tables in its cache. */
-    return damage == STORAGE_IMAGE_BAD_HEADER
-           || (damage == STORAGE_IMAGE_BAD_TABLES && !had_writer
-               && !image_is_locked(path, IMAGE_WRITER));
+    return path != NULL && storage_check_beneath(set, volid, NULL, "qcow2", NULL)
+           && (damaged_has_bad_header(set, volid) || storage_image_is_damaged(path, limits));
 }

@@ -8,5 +8,5 @@
 bool damaged_has_bad_header(StorageSet *set, const char *volid);
 
 /** damaged_is_image: reads all metadata of @volid.
- *  @limits: (nullable): as for storage_image_damage(). Returns: false if that proves nothing */
+ *  @limits: (nullable): as for storage_image_is_damaged(). Returns: false if that proves nothing */
 bool damaged_is_image(StorageSet *set, const char *volid, const QRunOptions *limits);

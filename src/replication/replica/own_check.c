@@ -129,7 +129,9 @@ probe_volume(OwnCopy *own, const char *volid)
     } else if (is_qcow2 && !qcow2_has_magic(head, (size_t)length)) {
         own_copy_lose(own, "'%s' is not a qcow2 image", volid);
     } else if (is_qcow2 && qcow2_is_marked_corrupt(head, (size_t)length)) {
-        own_copy_lose(own, "QEMU has marked '%s' as corrupt", volid);
+        own_copy_lose(own,
+                      "QEMU has marked '%s' as corrupt (to try a repair: qemu-img check -r all %s)",
+                      volid, path);
     }
     if (fd >= 0) {
         close(fd);

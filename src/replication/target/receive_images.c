@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 #include "block/image_seal.h"
-#include "guest/power/lifecycle.h"
 #include "guest/volume/image_locks.h"
 #include "guest/volume/release.h"
 #include "replication/replica/damaged.h"
@@ -20,7 +19,7 @@
 
 #define WIDE_TABLES_FROM_BYTES ((uint64_t)256 << 30)
 
-enum { FORMAT_MS = 20000, MIGRATION_CHECK_MS = 20000 };
+enum { FORMAT_MS = 20000 };
 
 /* The image as it is, or an empty one of the right name and form. */
 bool
@@ -122,19 +121,6 @@ expect_snapshots(Receiver *receiver, Volume *volume, bool there, GError **error)
                                    : replica_write(receiver->replica, error);
 }
 
-/* A run without changes does not open the image. A VM that migrates here would lose its disk, so
- * the tables are checked too, for a limited time and before its QEMU is started. */
-static bool
-is_damaged(Receiver *receiver, const Volume *volume)
-{
-    const QRunOptions limits = { .timeout_ms = MIGRATION_CHECK_MS };
-
-    return damaged_has_bad_header(receiver->set, volume->volid)
-           || (volume->known && strcmp(volume->format, "qcow2") == 0
-               && receive_is_expected(receiver) && !guest_running(receiver->vmid)
-               && damaged_is_image(receiver->set, volume->volid, &limits));
-}
-
 static bool
 prepare_image(Receiver *receiver, Volume *volume, GError **error)
 {
@@ -157,8 +143,9 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
     if (volume->file_bytes > 0) {
         return make_file(receiver, volume, there, error);
     }
-    if (there && is_damaged(receiver, volume)) {
-        return q_set_error(error, Q_ERROR_IO, "its qcow2 metadata is damaged");
+    /* A run without changes does not open the image. */
+    if (there && damaged_has_bad_header(receiver->set, volume->volid)) {
+        return q_set_error(error, Q_ERROR_IO, "its qcow2 header is damaged");
     }
     if (there && volume->known
         && !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {

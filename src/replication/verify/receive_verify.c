@@ -10,13 +10,14 @@
 #include "replication/wire/transfer.h"
 #include "replication/verify/verify.h"
 #include "replication/verify/verify_pass.h"
+#include "sys/clock.h"
 #include "sys/log.h"
 
 /* The target's side of a pass. BEGIN names a volume, HASH requests follow, and the response to
  * FINISH confirms that it was the replica all the time. A BEGIN with "metadata" only has the qcow2
  * images checked. */
 
-enum { HASH = REPLICATION_HASH_BYTES };
+enum { HASH = REPLICATION_HASH_BYTES, CHECK_TICK_MS = 250 };
 
 typedef struct {
     const char *job, *source;
@@ -48,26 +49,37 @@ next_request(const Reader *reader, ReplicationMessage *message, GError **error)
                : q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
 
+typedef struct {
+    ReplicationStream *stream;
+    int64_t end_ms; /* 0: no limit */
+} Check;
+
 static bool
-keep_waiting(const char *out, gpointer stream)
+may_continue(const char *out, gpointer data)
 {
-    return replication_send(stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
+    const Check *check = data;
+
+    return (check->end_ms == 0 || q_clock_mono_ms() < check->end_ms)
+           && replication_send(check->stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
 }
 
 /* Returns: (transfer full) (nullable): as damaged_set_aside(). The first check takes no lock. */
 static char *
-find_damage(const Reader *reader, StorageSet *set)
+find_damage(const Reader *reader, StorageSet *set, int64_t limit_ms)
 {
-    const QRunOptions limits = { .tick = keep_waiting, .data = reader->stream };
+    Check check = { reader->stream, limit_ms > 0 ? q_clock_mono_ms() + limit_ms : 0 };
+    const QRunOptions limits = { .tick = may_continue, .tick_ms = CHECK_TICK_MS, .data = &check };
     g_autoptr(Replica) seen = replica_read(reader->vmid, reader->job);
     bool is_damaged = false;
 
     for (guint i = 0; !is_damaged && seen->now.seq > 0 && i < seen->now.volumes->len; i++) {
-        is_damaged = damaged_is_image(set, seen->now.volumes->pdata[i], &limits);
+        is_damaged = may_continue(NULL, &check)
+                     && damaged_is_image(set, seen->now.volumes->pdata[i], &limits);
     }
     if (!is_damaged) {
         return NULL;
     }
+    check.end_ms = 0;
     replica_end_session_receiver(reader->vmid);
     g_autoptr(QFileLock) lock = replica_lock(reader->vmid, REPLICA_WAIT_MS, NULL);
     if (lock == NULL || !replica_receiver(reader->vmid, NULL) || !check_source(reader, NULL)) {
@@ -78,10 +90,10 @@ find_damage(const Reader *reader, StorageSet *set)
 }
 
 static bool
-check_metadata(const Reader *reader, GError **error)
+check_metadata(const Reader *reader, int64_t limit_ms, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(reader->cfs, error);
-    g_autofree char *damage = set != NULL ? find_damage(reader, set) : NULL;
+    g_autofree char *damage = set != NULL ? find_damage(reader, set, limit_ms) : NULL;
     g_autoptr(JsonObject) response = json_object_new();
 
     q_json_set_optional(response, "damage", damage);
@@ -130,7 +142,7 @@ begin(Reader *reader, GError **error)
         return false;
     }
     if (q_json_bool(request, "metadata", false)) {
-        return check_metadata(reader, error);
+        return check_metadata(reader, q_json_int(request, "limit_ms", 0), error);
     }
     const char *volid = q_json_string(request, "volid", "");
     g_autoptr(Replica) replica = replica_read(reader->vmid, reader->job);

@@ -428,7 +428,7 @@ verify_job(const ReplicationRun *run, GError **error)
         || !verify_record_update(run->cfs, job, record_start, NULL, error)) {
         return false;
     }
-    bool complete = verify_metadata(run, &cause) && run_passes(&verifier, &cause);
+    bool complete = verify_metadata(run, 0, &cause) && run_passes(&verifier, &cause);
     g_free(verifier.volid);
     g_free(verifier.suspect);
     if (!complete) {

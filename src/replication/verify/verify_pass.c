@@ -182,12 +182,13 @@ open_replica(Run *run, GError **error)
 }
 
 bool
-verify_metadata(const ReplicationRun *request, GError **error)
+verify_metadata(const ReplicationRun *request, int limit_ms, GError **error)
 {
     g_auto(Run) run = { .run = request, .job = request->job };
     g_autoptr(JsonObject) begin = json_object_new();
 
     json_object_set_boolean_member(begin, "metadata", TRUE);
+    json_object_set_int_member(begin, "limit_ms", limit_ms);
     const char *damage =
         send_begin(&run, begin, NULL) ? q_json_string(run.begun, "damage", NULL) : NULL;
     return damage == NULL || q_set_error(error, Q_ERROR_IO, "%s", damage);
