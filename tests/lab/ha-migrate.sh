@@ -26,6 +26,7 @@ guest_create_idle node1 901 > /dev/null && on node1 ha-manager add 901 2> /dev/n
     on node1 ha-manager remove 901 && within 60 on node1 sh -c 'qm stop 901 && qm template 901' > /dev/null 2>&1
 removal=$(on node1 pvecm history ha/resources.cfg --output-format json | jq '.[0].revision')
 is "$(on node1 pvecm revert "$removal" 2>&1)" "*cannot revert*VM 901 is a template*" "nor does a revert bring a template back into HA"
+on node1 qm destroy 901 > /dev/null
 
 log=$(migrate node1 node2 --migration_network 10.77.1.0/24)
 is "$log" "*live migration on tcp:10.77.1.2*migration finished successfully*VM 100 is on node 'node2'*exit 0" \
