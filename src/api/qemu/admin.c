@@ -5,6 +5,7 @@
 #include "guest/core/restore_lock.h"
 #include "guest/core/round_trip.h"
 #include "guest/effects.h"
+#include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/qmp.h"
@@ -138,7 +139,8 @@ monitor_run(ApiCall *call, const void *data, GError **error)
     }
     /* A QEMU that is not the one on record may only be ended (S49). */
     if (cfs == NULL || !qemu_check_exists(call, args->vmid, error)
-        || !guest_check_recorded(cfs, args->vmid, error)) {
+        || !guest_check_recorded(cfs, args->vmid, error)
+        || !guest_check_arrived(args->vmid, error)) {
         return NULL;
     }
     g_autoptr(Qmp) qmp = qmp_connect(args->vmid, QMP_CONNECT_MS, error);

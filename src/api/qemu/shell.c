@@ -8,6 +8,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/config/record.h"
 #include "guest/device/agent.h"
+#include "guest/migrate/migrate.h"
 #include "guest/qemu/qmp.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -51,7 +52,8 @@ static bool
 run_monitor(uint32_t vmid, const char *command, GError **error)
 {
     JsonObject *arguments = json_object_new();
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    g_autoptr(Qmp) qmp =
+        guest_check_arrived(vmid, error) ? qmp_connect(vmid, QMP_CONNECT_MS, error) : NULL;
 
     json_object_set_string_member(arguments, "command-line", command);
     if (qmp == NULL) {

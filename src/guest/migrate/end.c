@@ -8,7 +8,7 @@
 
 /* When it is decided: the guest goes on here, or what is left of it here ends. */
 
-#define TARGET_RUNS_MS 15000
+#define TARGET_RUNS_MS 30000
 #define TARGET_POLL_MS 50
 #define CANCEL_MS 5000 /* QEMU needs milliseconds */
 #define REASON_MS 2000 /* until the target has tidied up, and says why */
@@ -87,7 +87,7 @@ say_figures(Source *source, int64_t paused_ms)
     migrate_stamp(&source->job->call,
                   "average migration speed: %.1f MiB/s - downtime %" G_GINT64_FORMAT " ms",
                   progress->transferred_bytes / 1048576.0 * 1000 / total_ms,
-                  (source->must_pause ? total_ms : progress->downtime_ms) + MAX(paused_ms, 0));
+                  (source->must_pause ? total_ms : progress->downtime_ms) + paused_ms);
     migrate_stamp(&source->job->call, "migration completed, transferred %s VM-state", sent);
     migrate_stamp(&source->job->call, "migration status: completed");
 }
@@ -180,13 +180,16 @@ end_here(Source *source, GError **error)
                            "start it there",
                            call->vmid, source->job->target, failure);
     }
-    say_figures(source, paused_ms);
     if (paused_ms < 0) {
-        guest_say(call, "WARN: node '%s' has the VM, but has not confirmed that it runs there",
-                  source->job->target);
-    } else {
-        migrate_bitmaps_send(source, true);
+        *source->job->is_unconfirmed = true;
+        migrate_say_duration(source, false);
+        return q_set_error(error, Q_ERROR_UNKNOWN,
+                           "VM %u was handed over to node '%s', which has not confirmed that it "
+                           "runs: check it there",
+                           call->vmid, source->job->target);
     }
+    say_figures(source, paused_ms);
+    migrate_bitmaps_send(source, true);
     migrate_say_duration(source, true);
     return true;
 }

@@ -73,6 +73,7 @@ typedef struct {
     /** send_bitmaps: (nullable): one step of the handover of the backups' dirty bitmaps. With
      *  @ask_data. Returns: (transfer full): the response */
     JsonObject *(*send_bitmaps)(JsonObject *parameters, gpointer data, GError **error);
+    bool *is_unconfirmed; /* (out): it was handed over, but the target has not said that it runs */
 } GuestMigrate;
 
 /* Begin OPERATION_MIGRATE before the list of disks to copy is made, and end it after
@@ -132,6 +133,10 @@ void guest_incoming_refuse(const GuestIncoming *incoming, const char *why);
  * newest incoming task on this node; state "starting", "listening", "running", "recovering",
  * "failed". NULL: there was none */
 JsonObject *guest_incoming_state(uint32_t vmid);
+
+/** guest_check_arrived: fails between the handover of a migration and the VM's first instruction on
+ *  this node. QEMU aborts if a monitor command writes to a disk then. */
+bool guest_check_arrived(uint32_t vmid, GError **error);
 
 /** guest_outgoing_state: (transfer full): {running, completed, broken} of the QEMU here. */
 JsonObject *guest_outgoing_state(uint32_t vmid);

@@ -29,7 +29,7 @@
 #define CLOSE_MS 2000 /* after "completed" the COMMIT is looked for at short intervals */
 #define ASK_AFTER_MS 1500 /* of silence after "completed" until the source is asked */
 #define ASK_EACH_MS 500
-#define RETRY_RUN_MS 10000 /* the source waits 15 s for the result */
+#define RETRY_RUN_MS 10000 /* the source waits 30 s for the result */
 #define MEMBERS_EACH_MS 2000
 #define LOST_LOOKS 4
 #define STATE_MAX 65536
@@ -113,6 +113,17 @@ guest_incoming_state(uint32_t vmid)
     g_autofree char *text = q_file_read(path, STATE_MAX, &length, NULL);
 
     return text != NULL ? q_json_parse_object(text, length, NULL) : NULL;
+}
+
+bool
+guest_check_arrived(uint32_t vmid, GError **error)
+{
+    g_autoptr(JsonObject) task = guest_incoming_state(vmid);
+
+    return task == NULL || !g_str_equal(q_json_string(task, "state", ""), "listening")
+           || operation_worker(vmid, OPERATION_INCOMING) == 0
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "VM %u is being migrated: try again when that has ended", vmid);
 }
 
 JsonObject *

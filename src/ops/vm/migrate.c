@@ -144,6 +144,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     g_autofree char *address = cfs_node_address(guest->cfs, target);
     g_autofree char *fallback = network == NULL ? default_network(guest->cfs, target) : NULL;
     GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };
+    bool is_unconfirmed = false;
     GuestMigrate job = {
         .call = *guest,
         .target = target,
@@ -166,6 +167,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         .open = open_tunnel,
         .send_connections = send_connections,
         .send_bitmaps = send_bitmaps,
+        .is_unconfirmed = &is_unconfirmed,
     };
     ReplicationRun run = { .cfs = guest->cfs,
                            .open = job.insecure ? stream_open_insecure : stream_open,
@@ -189,8 +191,8 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     g_clear_pointer(&operation, operation_end);
     if (move != NULL) {
         /* Not known: whoever it belongs to needs its disks. */
-        bool unknown = g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);
-        replication_move_end(move, moved, unknown);
+        bool unknown = !is_unconfirmed && g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);
+        replication_move_end(move, moved || is_unconfirmed, unknown);
     }
     if (!moved) {
         blame_clock(guest->cfs, cfs_client_node(guest->cfs), &failed);
