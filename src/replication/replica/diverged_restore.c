@@ -10,6 +10,7 @@
 #include "guest/operation/write.h"
 #include "guest/volume/release.h"
 #include "replication/replica/claim.h"
+#include "replication/replica/damaged.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"
@@ -197,6 +198,13 @@ check_set(const Restore *restore, GError **error)
             return q_set_error(error, Q_ERROR_CONFLICT,
                                "cannot restore '%s': its volume '%s' is %s", restore->options->name,
                                kept, exists ? "in the VM's configuration" : "missing");
+        }
+        if (damaged_is_image(restore->set, kept, NULL)) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "cannot restore '%s': its volume '%s' has damaged qcow2 metadata; "
+                               "to try a repair, which can drop blocks: qemu-img check -r all "
+                               "\"$(pvesm path %s)\"",
+                               restore->options->name, kept, kept);
         }
     }
     return volume_release_check(&release, restore->kept, error)
