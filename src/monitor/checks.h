@@ -1,6 +1,7 @@
 #pragma once
 #include "monitor/facts.h"
 #include "notify/core/conditions.h"
+#include "storage/image.h"
 
 /* The checks behind the notification conditions. Each adds what is wrong now to @findings, under
  * keys that start with the prefix named here. One that returns false could not tell. */
@@ -17,7 +18,12 @@ bool monitor_check_replicas(const MonitorCluster *cluster,
                             NotifyFindings *findings); /* "replica/" */
 /* "node/": nodes that are down, and node conditions */
 bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
-/* "paused/": VMs that a fault has paused */
+#define MONITOR_CORRUPT_DISK_FIELD "corrupt-disk"
+#define MONITOR_CORRUPT_DISK_REMEDY                                                                \
+    "Stop the VM. If it has a replica, start it again: HA then uses the replica, and without HA "  \
+    "the error says how to. Otherwise restore a backup, or repair the image with 'qemu-img check " \
+    "-r all'; " STORAGE_REPAIR_RISK "."
+/* "paused/": VMs that a fault has paused, and running VMs with a corrupt disk */
 bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "locked/": VMs that a failed task has left locked */
 bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);

@@ -116,13 +116,35 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
         g_strdup_printf("VM %s is paused on node '%s': %s", vmid, node, pause->cause);
     g_autofree char *end = g_strdup_printf("VM %s is no longer paused on node '%s'", vmid, node);
     g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
-                                            strcmp(pause->state, "io-error") == 0
+                                            pause->corrupt != NULL ? MONITOR_CORRUPT_DISK_REMEDY
+                                            : strcmp(pause->state, "io-error") == 0
                                                 ? "Free space on its storage, or repair the "
                                                   "storage. The VM then resumes within a minute."
                                                 : "Check its console, then reset or restart it.");
     NotifyEvent *event = notify_event_new("vm-paused", node, NOTIFY_ERROR, title, body);
 
     notify_event_set_field(event, "vmid", vmid);
+    if (pause->corrupt != NULL) {
+        notify_event_set_field(event, MONITOR_CORRUPT_DISK_FIELD, pause->corrupt);
+    }
+    notify_findings_add(findings, key, 0, 0, event, end);
+}
+
+static void
+add_corrupt_disk(NotifyFindings *findings, const char *node, const GuestPause *pause)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", pause->vmid);
+    g_autofree char *key = g_strdup_printf("paused/%s/%s/corrupt", node, vmid);
+    g_autofree char *title = g_strdup_printf(
+        "VM %s on node '%s' cannot use its disk %s: QEMU has marked the image as corrupt", vmid,
+        node, pause->corrupt);
+    g_autofree char *end =
+        g_strdup_printf("VM %s no longer runs with a corrupt disk on node '%s'", vmid, node);
+    g_autofree char *body = g_strdup_printf("%s.\n" MONITOR_CORRUPT_DISK_REMEDY "\n", title);
+    NotifyEvent *event = notify_event_new("disk-corrupt", node, NOTIFY_ERROR, title, body);
+
+    notify_event_set_field(event, "vmid", vmid);
+    notify_event_set_field(event, MONITOR_CORRUPT_DISK_FIELD, pause->corrupt);
     notify_findings_add(findings, key, 0, 0, event, end);
 }
 
@@ -135,8 +157,13 @@ monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings)
             node->online ? guest_pauses_read(cluster->cfs, node->name) : NULL;
 
         for (guint k = 0; pauses != NULL && k < pauses->len; k++) {
-            if (((const GuestPause *)pauses->pdata[k])->is_fault) {
-                add_pause(findings, node->name, pauses->pdata[k]);
+            const GuestPause *pause = pauses->pdata[k];
+
+            if (pause->is_fault) {
+                add_pause(findings, node->name, pause);
+            }
+            if (pause->corrupt != NULL) {
+                add_corrupt_disk(findings, node->name, pause);
             }
         }
     }

@@ -93,6 +93,9 @@ remedy_of(const char *check, const NotifyEvent *event)
     if (g_strcmp0(notify_event_field(event, "filename"), MONITOR_CUSTOM_CERTIFICATE) == 0) {
         return MONITOR_CUSTOM_CERTIFICATE_REMEDY;
     }
+    if (notify_event_field(event, MONITOR_CORRUPT_DISK_FIELD) != NULL) {
+        return MONITOR_CORRUPT_DISK_REMEDY;
+    }
     /* clang-format off */
     static const struct {
         const char *check, *remedy;

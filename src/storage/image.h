@@ -26,6 +26,10 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageImage, storage_image_clear)
  */
 bool storage_image_look(const char *path, const char *format, StorageImage *image, GError **error);
 
+/* For each message that proposes `qemu-img check -r all`. */
+#define STORAGE_REPAIR_RISK                                                                        \
+    "a repair can drop blocks, so first copy the image and disable the VM's replication jobs"
+
 /**
  * storage_image_is_damaged: checks the metadata of the qcow2 image @path, in the same sandbox. It
  *   takes no lock, and another program may write to the image.

@@ -6,18 +6,38 @@ copies_lab_up 3
 
 vmid=100
 guest_create node1 100 --virtio0 local:0.01,format=qcow2 > /dev/null
-poke node1 'l2 + 150 * 8' 8000000000010000 # the last blocks point to the table of reference counts
+spoil_table node1
 on node1 qm start 100 && within 90 guest_beats 100 && guest_write 100 one &&
     on node1 pvesr create-local-job 100-0 node2 --sync 1 --sync-timeout 30 && on node1 ha-manager add 100 2> /dev/null &&
     within 60 job_in_sync node1 100-0 && within 60 ha_has_started node1 100
 ok "a guest writes to a disk with a bad table" || exit
-on node1 qm monitor 100 'qemu-io -d virtio0/virtio-backend "write -q -f -P 33 9600k 64k"' > /dev/null 2>&1
+write_spoiled node1
 guest_ask 100 7001 'put two' 3 > /dev/null
-soon 30 "*io-error*" "QEMU gives the disk up, and pauses the VM" on node1 qm status 100 --verbose 1
-within 180 guest_runs_on 100 node2 && within 90 guest_beats 100 && guest_write 100 three
-ok "HA starts it from its replica"
+within 120 guest_runs_on 100 node2 && within 90 guest_beats 100 && guest_write 100 three
+ok "QEMU gives the disk up, and HA starts the VM from its replica"
 is "$(on node1 cat /var/log/quorate/quorate-lrmd.log)" "*QEMU has marked*as corrupt: killing it*" "the log says why"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
+
+notices() { on node2 pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
+runs_spoiled 101 werror=report && on node1 pvesr create-local-job 101-0 node2 --schedule 2100-01-01 &&
+    within 60 job_copied_since node1 101-0 0 && on node1 ha-manager add 101 2> /dev/null && within 60 ha_has_started node1 101 && write_spoiled node1
+soon 30 "*VM 101 on node 'node1' cannot use its disk virtio0*" "a VM that does not pause is a finding" findings
+soon 30 "*disk-corrupt VM 101*" "and is notified" notices
+is "$(on node2 ha-manager explain vm:101)" "*VM 101: QEMU has marked its disk virtio0 as corrupt*" "HA shows it too"
+is "$(on node1 pvesr run 101-0 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "a run says why it fails"
+unit node1 restart quorate-lrmd && during 5 guest_runs_on 101 node1; ok "that VM is not killed"
+soon 30 "*VM 101 on node 'node1' cannot use its disk virtio0*" "the finding outlasts a restart of the daemon" findings
+on node1 qm stop 101 && within 60 guest_is_nowhere 101 && on node1 qm start 101 && within 120 guest_runs_on 101 node2 && has 11
+ok "after a stop, the VM starts from its replica"
+isnt "$(findings)" "*VM 101*cannot use its disk*" "and the finding has ended"
+
+vmid=102
+guest_create node1 102 --virtio0 local:0.01,format=qcow2 > /dev/null && spoil_table node1 && on node1 qm start 102 &&
+    within 90 guest_beats 102 && on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 102 && write_spoiled node1
+guest_ask 102 7001 'put two' 3 > /dev/null
+soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as corrupt*" "a VM without a replica pauses" findings
+during 10 lab_says "*io-error*" on node1 qm status 102 --verbose 1; ok "and is not killed"
+on node1 ha-manager remove 102 && on node1 qm stop 102
 
 replicated 111 && on node1 pvesr create-local-job 111-1 node3 --schedule 2100-01-01 && within 60 job_copied_since node1 111-1 0 &&
     on node1 ha-manager add 111 2> /dev/null && within 60 ha_has_started node1 111 && run_once && mark_corrupt node2 && lab power off node1

@@ -24,6 +24,15 @@ with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as image:
 os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))' "$(image "$vmid")" "$2" "$3"
 }
 mark_corrupt() { poke "$1" 79 02; }
+# The last blocks point to the table of reference counts. QEMU gives the disk up when one is written.
+spoil_table() { poke "$1" 'l2 + 150 * 8' 8000000000010000; }
+write_spoiled() { on "$1" qm monitor "$vmid" 'qemu-io -d virtio0/virtio-backend "write -q -f -P 33 9600k 64k"' > /dev/null 2>&1; }
+runs_spoiled() { # VMID [options of the disk]: an idle VM on node1
+    vmid=$1
+    guest_create_idle node1 "$vmid" --virtio0 "local:0.01,format=qcow2${2:+,$2}" --start 1 > /dev/null && vm_write node1 "$vmid" 11 &&
+        on node1 qm stop "$vmid" && spoil_table node1 && on node1 qm start "$vmid"
+}
+findings() { on node2 pvecm doctor; }
 
 replicated() { # VMID [options of the job]
     vmid=$1

@@ -15,6 +15,10 @@ replicated 103 && damage "$(silently "$tables")" && run_once
 is_replaced 22 "and one on which the run's changes cannot be applied"
 replicated 104 && mark_corrupt node2 && on node1 pvesr run 104-0
 is_replaced 11 "and one that QEMU has marked as corrupt, although the VM has written nothing"
+name=$(on node2 pvesr diverged list | grep -o 'diverged-104-[0-9]*' | head -n 1) && path=$(paths_of node2 104 diverged)
+is "$(on node2 pvesr diverged restore "$name" --force 1 2>&1)" "*has damaged qcow2 metadata*qemu-img check -r all*" "a restore of that file is refused"
+on node2 qemu-img check -q -r all "$path" && on node2 pvesr diverged restore "$name" --force 1 > /dev/null && on node2 qm start 104 && on node2 qm stop 104
+ok "and works after the repair"
 replicated 108 && poke node2 35 01 && run_once
 is_replaced 22 "and one whose header names an encryption"
 
@@ -54,6 +58,10 @@ guest_create_idle node1 120 --virtio0 local:0.01,format=qcow2 > /dev/null && on 
     on node1 qm migrate 121 node2 --online 1 > /dev/null && run_job node2 121-0 && poke node1 'l1 + 6' 02
 is "$(on node2 pvesr verify 121-0 2>&1)" "*has damaged qcow2 metadata*" "it checks the tables of a linked clone too"
 on node2 qm stop 121
+
+runs_spoiled 113 && write_spoiled node1
+soon 30 "*VM 113 on node 'node1' cannot use its disk virtio0*" "the doctor reports a running VM's disk that QEMU has given up" findings
+on node1 qm stop 113
 
 replicated 107
 holder=$(on node2 sh -c 'qemu-nbd --fork --pid-file /run/nbd.pid -k /run/nbd.sock "$0" > /dev/null 2>&1; cat /run/nbd.pid' "$(image 107)")

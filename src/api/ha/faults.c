@@ -37,6 +37,9 @@ ha_add_pause(const GPtrArray *pauses, uint32_t vmid, JsonObject *row)
     if (pause == NULL) {
         return NULL;
     }
+    if (g_str_equal(pause->state, "running")) {
+        return g_strdup_printf("VM %u: %s", vmid, pause->cause);
+    }
     json_object_set_string_member(row, "qmpstatus", pause->state);
     json_object_set_string_member(row, "pause-cause", pause->cause);
     return g_strdup_printf("VM %u is paused: %s", vmid, pause->cause);

@@ -8,6 +8,6 @@
  *  @notes: (nullable): gets a row of type "condition" for each */
 void ha_add_conditions(CfsClient *cfs, const char *node, JsonObject *row, JsonArray *notes);
 
-/** ha_add_pause: adds "qmpstatus" and "pause-cause" to @row if VM @vmid is in @pauses (nullable).
- *  Returns: (transfer full) (nullable): the same as a sentence */
+/** ha_add_pause: adds "qmpstatus" and "pause-cause" to @row if VM @vmid is paused.
+ *  @pauses: (nullable). Returns: (transfer full) (nullable): a sentence on its entry in @pauses */
 char *ha_add_pause(const GPtrArray *pauses, uint32_t vmid, JsonObject *row);

@@ -1,54 +1,82 @@
 #include "guest/node/corrupt_disk.h"
-#include <fcntl.h>
-#include <unistd.h>
+#include <string.h>
 #include "guest/config/file.h"
+#include "guest/config/history.h"
+#include "guest/core/drive.h"
+#include "guest/core/volumes.h"
+#include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
-#include "guest/volume/disks.h"
-#include "storage/core/qcow2_links.h"
-#include "storage/open_volume.h"
-#include "storage/volume.h"
+#include "storage/storage.h"
+#include "sys/file.h"
+#include "sys/paths.h"
 
-enum { QMP_MS = 3000 };
+enum { QMP_MS = 3000, OUTPUT_BYTES_MAX = 1 << 20 };
 
-/* QEMU cannot list its block nodes after it has given one up. Asking it first avoids reading from
- * a storage that hangs. */
+/* QEMU's output lasts longer than its event, which a restarted daemon has missed. */
 static bool
-has_broken_node(uint32_t vmid)
+may_have_corrupt_disk(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
+    size_t length = 0;
+    g_autofree char *output = q_file_read(path, OUTPUT_BYTES_MAX, &length, NULL);
+    static const char mark[] = "Marking image as corrupt";
+
+    return output == NULL ? g_file_test(path, G_FILE_TEST_EXISTS)
+                          : memmem(output, length, mark, strlen(mark)) != NULL;
+}
+
+/* QEMU cannot list its block nodes while it has a corrupt one. The query touches each storage and
+ * could hang, so healthy VMs are not asked. Returns: (transfer full) (nullable) */
+static char *
+find_drive(uint32_t vmid, const char *known)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
     g_autoptr(GError) error = NULL;
 
-    return qmp != NULL && !qmp_do(qmp, "query-named-block-nodes", NULL, QMP_MS, &error)
-           && error->code == Q_ERROR_IO;
+    if (qmp != NULL && qmp_do(qmp, "query-named-block-nodes", NULL, QMP_MS, &error)) {
+        return NULL;
+    }
+    char *drive = error != NULL ? qmp_corrupt_drive(q_error_quote(error)) : NULL;
+    return drive != NULL ? drive : g_strdup(known);
+}
+
+JsonObject *
+guest_find_corrupt_disks(JsonObject *known)
+{
+    g_autoptr(GArray) vmids = guest_list_running();
+    JsonObject *drives = json_object_new();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        g_autofree char *name = g_strdup_printf("%u", vmid);
+        g_autofree char *drive =
+            may_have_corrupt_disk(vmid) ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
+
+        q_json_set_optional(drives, name, drive);
+    }
+    return drives;
 }
 
 static bool
-is_marked_corrupt(StorageSet *set, const char *volid)
+is_on_local_storage(CfsClient *cfs, const char *volid)
 {
-    uint8_t head[QCOW2_HEAD_BYTES];
-    g_autofree char *path =
-        g_str_has_suffix(volid, ".qcow2") ? storage_path(set, volid, NULL, NULL, NULL, NULL) : NULL;
-    int fd = path != NULL && path[0] == '/' ? storage_open_volume(path, O_RDONLY, NULL) : -1;
-    ssize_t length = fd >= 0 ? read(fd, head, sizeof head) : -1;
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const Storage *storage = set != NULL ? storage_get(set, id, NULL) : NULL;
 
-    if (fd >= 0) {
-        close(fd);
-    }
-    return length > 0 && qcow2_is_marked_corrupt(head, (size_t)length);
+    return storage != NULL && !storage_is_shared(storage);
 }
 
-char *
-guest_find_corrupt_disk(const GuestCall *call)
+bool
+guest_corrupt_disk_has_replica(CfsClient *cfs, uint32_t vmid, const char *drive)
 {
-    g_autoptr(GuestFile) file =
-        has_broken_node(call->vmid) ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, NULL) : NULL;
-    g_autoptr(GPtrArray) volids = set != NULL ? guest_disks_owned(file->config, call->vmid) : NULL;
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
+    const GuestSection *section = file != NULL ? guest_config_main(file->config) : NULL;
+    g_autofree char *volid = section != NULL ? guest_volume_of(section, drive) : NULL;
+    /* NULL for the EFI disk, which cannot be excluded */
+    g_autoptr(GuestDrive) parsed =
+        volid != NULL ? guest_drive_parse(drive, guest_get(section, drive), NULL) : NULL;
 
-    for (guint i = 0; volids != NULL && i < volids->len; i++) {
-        if (is_marked_corrupt(set, volids->pdata[i])) {
-            return g_strdup(volids->pdata[i]);
-        }
-    }
-    return NULL;
+    return volid != NULL && (parsed == NULL || q_property_bool(parsed->options, "replicate", true))
+           && is_on_local_storage(cfs, volid) && guest_has_replication_job(cfs, vmid);
 }

@@ -1,11 +1,13 @@
 #include "guest/node/paused.h"
 #include <string.h>
+#include "base/property_string.h"
 #include "guest/node/steward.h"
 
 static const struct {
     const char *state, *cause;
     bool is_fault;
 } states[] = {
+    { "running", "", false },
     { "paused", "it was paused on request", false },
     { "suspended", "the guest has suspended itself to RAM", false },
     { "io-error", "a disk reported an I/O error", true },
@@ -21,6 +23,7 @@ pause_free(gpointer data)
 
     g_free(pause->state);
     g_free(pause->cause);
+    g_free(pause->corrupt);
     g_free(pause);
 }
 
@@ -59,6 +62,29 @@ mark_suspended(GPtrArray *pauses, JsonArray *vmids)
     }
 }
 
+static void
+mark_corrupt(GPtrArray *pauses, JsonObject *drives)
+{
+    g_autoptr(GList) vmids = drives != NULL ? json_object_get_members(drives) : NULL;
+
+    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        GuestPause *pause = (GuestPause *)guest_pauses_find(
+            pauses, (uint32_t)g_ascii_strtoull(vmid->data, NULL, 10));
+
+        if (pause == NULL) {
+            pause = pause_new(vmid->data, "running", NULL);
+            g_ptr_array_add(pauses, pause);
+        }
+        g_free(pause->corrupt);
+        pause->corrupt = g_strdup(q_json_string(drives, vmid->data, ""));
+        if (q_is_word_of("running io-error", pause->state)) {
+            g_free(pause->cause);
+            pause->cause =
+                g_strdup_printf("QEMU has marked its disk %s as corrupt", pause->corrupt);
+        }
+    }
+}
+
 static int
 compare_pauses(gconstpointer a, gconstpointer b)
 {
@@ -82,6 +108,7 @@ guest_pauses_parse(const char *text)
                                   errors != NULL ? q_json_string(errors, vmid->data, NULL) : NULL));
     }
     mark_suspended(pauses, value != NULL ? q_json_array(value, "suspended") : NULL);
+    mark_corrupt(pauses, value != NULL ? q_json_object(value, "corrupt") : NULL);
     g_ptr_array_sort(pauses, compare_pauses);
     return pauses;
 }

@@ -1,7 +1,8 @@
 #pragma once
 #include "cfs/client/client.h"
 
-/* VMs that have a QEMU process and do not execute, as their node has published them. */
+/* VMs that have a QEMU process and do not execute, as their node has published them. A VM with a
+ * corrupt disk is listed even before that disk pauses it, with the state "running". */
 
 typedef struct {
     uint32_t vmid;
@@ -9,6 +10,7 @@ typedef struct {
     char *cause;   /* "a disk reported an I/O error: No space left on device" */
     bool is_fault; /* false: a user or the guest asked for it, or HA */
     bool is_by_ha; /* its node has suspended it, after the loss of its HA lease */
+    char *corrupt; /* (nullable): the drive that QEMU has marked as corrupt */
 } GuestPause;
 
 /** guest_pauses_read: (transfer full) (element-type GuestPause): sorted by VMID. @node must be

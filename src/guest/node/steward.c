@@ -27,12 +27,14 @@ struct GuestSteward {
     gpointer data;
     CfsClient *cfs; /* to hear of quorum, and to tell who stands still */
     guint round_source, soon_source, still_source, balloon_source;
-    bool busy, again; /* a look is under way; another one is wanted after it */
-    bool boots;       /* guests are started with the node, which takes as long as they ask for */
-    bool deletes;     /* leftover volumes are being deleted */
-    bool balloons;    /* a round of ballooning is under way */
-    bool halted;      /* the cluster was told last of guests that stand still */
-    int refs;         /* the daemon, and what is under way */
+    bool busy, again;    /* a look is under way; another one is wanted after it */
+    bool boots;          /* guests are started with the node, which takes as long as they ask for */
+    bool deletes;        /* leftover volumes are being deleted */
+    bool balloons;       /* a round of ballooning is under way */
+    bool halted;         /* the cluster was told last of guests that stand still */
+    int refs;            /* the daemon, and what is under way */
+    JsonObject *corrupt; /* as guest_find_corrupt_disks(); unchanged while it is busy */
+    JsonObject *next_corrupt; /* belongs to the thread while it is busy */
 };
 
 static void
@@ -40,36 +42,33 @@ steward_unref(GuestSteward *steward)
 {
     if (--steward->refs == 0) {
         g_free(steward->program);
+        json_object_unref(steward->corrupt);
         g_free(steward);
     }
 }
 
 /* QEMU repeats the request: if its storage is still full or offline, the VM pauses again at once.
- * With a corrupt disk it can never continue. HA then starts it again, from a replica if it has one.
- */
+ * With a @corrupt (nullable) drive it can never continue, but HA can start it from a replica. */
 static bool
-retry_or_kill(const GuestCall *call, GError **error)
+retry_or_kill(const GuestCall *call, const char *corrupt, GError **error)
 {
-    g_autofree char *corrupt = guest_find_corrupt_disk(call);
     g_auto(GuestHa) ha = { 0 };
 
     if (corrupt == NULL) {
         return guest_resume(call, error);
     }
     if (!guest_ha_read(call->cfs, call->vmid, &ha, NULL) || !ha.managed
-        || !g_str_equal(ha.state, "started")) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "QEMU has marked '%s' as corrupt: stop the VM, and repair the image "
-                           "with qemu-img check -r all",
-                           corrupt);
+        || !g_str_equal(ha.state, "started")
+        || !guest_corrupt_disk_has_replica(call->cfs, call->vmid, corrupt)) {
+        return true; /* the notification says what to do */
     }
-    q_warn("VM %u cannot continue, because QEMU has marked '%s' as corrupt: killing it", call->vmid,
-           corrupt);
+    q_warn("VM %u cannot continue, because QEMU has marked its disk %s as corrupt: killing it",
+           call->vmid, corrupt);
     return guest_kill(call, error);
 }
 
 static void
-retry_storage_errors(CfsClient *cfs)
+retry_storage_errors(CfsClient *cfs, JsonObject *corrupt)
 {
     g_autoptr(GPtrArray) pauses =
         cfs_quorate(cfs, NULL) ? guest_pauses_read(cfs, cfs_client_node(cfs)) : NULL;
@@ -84,9 +83,11 @@ retry_storage_errors(CfsClient *cfs)
                 ? operation_try(call.vmid)
                 : NULL;
         g_autofree char *status = idle != NULL ? guest_qmp_status(call.vmid, NULL) : NULL;
+        g_autofree char *name = g_strdup_printf("%u", call.vmid);
         g_autoptr(GError) error = NULL;
 
-        if (g_strcmp0(status, "io-error") == 0 && !retry_or_kill(&call, &error)) {
+        if (g_strcmp0(status, "io-error") == 0
+            && !retry_or_kill(&call, q_json_string(corrupt, name, NULL), &error)) {
             q_warn("VM %u: %s", call.vmid, error->message);
         }
     }
@@ -94,12 +95,14 @@ retry_storage_errors(CfsClient *cfs)
 
 /* In a thread, with a connection of its own: it waits for the cluster. */
 static void
-reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
+reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
+    GuestSteward *steward = data;
     GError *error = NULL;
     bool unsettled = false;
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, &error);
+    g_autoptr(CfsClient) cfs = cfs_client_connect(steward->program, &error);
 
+    steward->next_corrupt = guest_find_corrupt_disks(steward->corrupt);
     /* A VM cannot leave with the record of a dead run or of an unfinished migration. */
     if (cfs != NULL) {
         cfs_client_set_relay(cfs, true);
@@ -108,7 +111,7 @@ reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancella
         && guest_reconcile(cfs, &unsettled, &error)) {
         operation_recover_all(cfs, &guest_effects);
         restore_tasks_start(cfs);
-        retry_storage_errors(cfs);
+        retry_storage_errors(cfs, steward->next_corrupt);
         g_task_return_int(task, unsettled);
     } else {
         g_task_return_error(task, error);
@@ -182,6 +185,29 @@ start_deleting(GuestSteward *steward)
     }
 }
 
+static void tell_halted(GuestSteward *steward);
+
+/* Returns: whether they have changed */
+static bool
+take_corrupt_disks(GuestSteward *steward)
+{
+    g_autoptr(JsonObject) before = steward->corrupt;
+    g_autoptr(GList) vmids = json_object_get_members(steward->next_corrupt);
+
+    steward->corrupt = g_steal_pointer(&steward->next_corrupt);
+    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        if (!json_object_has_member(before, vmid->data)) {
+            q_warn("VM %s: QEMU has marked its disk %s as corrupt", (char *)vmid->data,
+                   q_json_string(steward->corrupt, vmid->data, ""));
+        }
+    }
+    bool have_changed = !json_object_equal(before, steward->corrupt);
+    if (have_changed && steward->watch != NULL) {
+        tell_halted(steward);
+    }
+    return have_changed;
+}
+
 static gboolean
 look_soon(gpointer data)
 {
@@ -205,6 +231,7 @@ reconciled(GObject *source, GAsyncResult *result, gpointer data)
         q_warn("cannot check the VMs: %s", error->message);
     }
     steward->busy = false;
+    unsettled |= take_corrupt_disks(steward); /* the VM may have paused meanwhile */
     if (error == NULL && steward->watch != NULL) {
         start_with_node(steward);
         start_deleting(steward);
@@ -228,7 +255,7 @@ guest_steward_look(GuestSteward *steward)
     steward->busy = true;
     steward->refs++;
     g_autoptr(GTask) task = g_task_new(NULL, NULL, reconciled, steward);
-    g_task_set_task_data(task, g_strdup(steward->program), g_free);
+    g_task_set_task_data(task, steward, NULL);
     g_task_run_in_thread(task, reconcile);
 }
 
@@ -304,6 +331,7 @@ tell_halted(GuestSteward *steward)
     json_object_set_object_member(value, "guests", guests);
     json_object_set_object_member(value, "errors", guest_watch_io_errors(steward->watch));
     json_object_set_array_member(value, "suspended", guest_watch_suspended(steward->watch));
+    json_object_set_object_member(value, "corrupt", json_object_ref(steward->corrupt));
     g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);
@@ -315,10 +343,13 @@ static void
 on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
     GuestSteward *steward = data;
+    g_autofree char *name = g_strdup_printf("%u", vmid);
+    bool is_corrupt =
+        event == GUEST_WATCH_CORRUPT || json_object_has_member(steward->corrupt, name);
 
-    if (event == GUEST_WATCH_IO_ERROR) {
+    if (event == GUEST_WATCH_IO_ERROR && !is_corrupt) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
-    } else if (event == GUEST_WATCH_ENDED && steward->soon_source == 0) {
+    } else if ((event == GUEST_WATCH_ENDED || is_corrupt) && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
     }
     if (event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted)) {
@@ -363,6 +394,7 @@ guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data)
     steward->notify = notify;
     steward->data = data;
     steward->refs = 1;
+    steward->corrupt = json_object_new();
     static const char *const prefixes[] = { IMPORT_STATE_FILE, NULL };
     steward->watch = guest_watch_new(on_event, steward);
     steward->cfs = cfs_client_new_async(program, on_connected, NULL, steward);

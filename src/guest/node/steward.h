@@ -9,7 +9,7 @@
 typedef struct GuestSteward GuestSteward;
 
 /* Its status key: {"node": NODE, "guests": as guest_watch_halted(), "errors": as
- * guest_watch_io_errors()}. */
+ * guest_watch_io_errors(), "corrupt": as guest_find_corrupt_disks()}. */
 #define GUEST_HALTED_KEY "halted"
 
 /** guest_steward_new: @notify (nullable): told of each event, as by guest_watch_new(). */

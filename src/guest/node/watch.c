@@ -233,6 +233,8 @@ take_event(Watched *guest, const char *name, JsonObject *data)
         g_free(guest->io_error);
         guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
         tell(guest, GUEST_WATCH_IO_ERROR);
+    } else if (strcmp(name, "BLOCK_IMAGE_CORRUPTED") == 0) {
+        tell(guest, GUEST_WATCH_CORRUPT);
     }
     if (q_is_word_of("STOP RESUME SUSPEND WAKEUP RESET", name)) {
         say(guest, "query-status"); /* the event does not say why */

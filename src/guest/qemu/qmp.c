@@ -283,8 +283,14 @@ read_answer(Qmp *qmp, const char *command, int timeout_ms, GError **error)
         JsonObject *failure = q_json_object(message, "error");
         if (failure != NULL) {
             const char *text = q_json_string(failure, "desc", "no reason given");
+            g_autofree char *drive = qmp_corrupt_drive(text);
 
-            q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command, text);
+            if (drive != NULL) {
+                q_set_error(error, Q_ERROR_IO, "VM %u: QEMU has marked the disk %s as corrupt",
+                            qmp->vmid, drive);
+            } else {
+                q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command, text);
+            }
             q_error_set_quote(error, text);
             return NULL;
         }
@@ -614,4 +620,16 @@ qmp_agent_may_be_trimming(uint32_t vmid)
     struct stat status;
 
     return stat(mark, &status) == 0 && ABS(q_clock_system_s() - status.st_mtime) < TRIM_MAX_S;
+}
+
+/* The nodes of images are named "format-DRIVE", with a suffix after a move. */
+char *
+qmp_corrupt_drive(const char *text)
+{
+    static const char prefix[] = "Block device format-";
+
+    if (!g_str_has_prefix(text, prefix) || !g_str_has_suffix(text, " is ejected")) {
+        return NULL;
+    }
+    return g_strndup(text + strlen(prefix), strcspn(text + strlen(prefix), "- "));
 }

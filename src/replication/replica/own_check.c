@@ -14,6 +14,7 @@
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "storage/core/qcow2_links.h"
+#include "storage/image.h"
 #include "storage/open_volume.h"
 
 /* ------------------------------------------------------------------ the other nodes */
@@ -130,7 +131,8 @@ probe_volume(OwnCopy *own, const char *volid)
         own_copy_lose(own, "'%s' is not a qcow2 image", volid);
     } else if (is_qcow2 && qcow2_is_marked_corrupt(head, (size_t)length)) {
         own_copy_lose(own,
-                      "QEMU has marked '%s' as corrupt (to try a repair: qemu-img check -r all %s)",
+                      "QEMU has marked '%s' as corrupt (qemu-img check -r all %s may repair "
+                      "it; " STORAGE_REPAIR_RISK ")",
                       volid, path);
     }
     if (fd >= 0) {
