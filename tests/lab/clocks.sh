@@ -95,8 +95,9 @@ for node in node2 node3 node4 node5; do lab clock "$node" 86400; done
 within 20 offset_is node4 node4 0 &&
     on node2 sh -c 'pvesm add restic slow --repository /mnt/shared/slow --password secret-enough && qm create 191 --virtio0 local:0.004 &&
         dd if=/dev/urandom of="$(pvesm path local:191/vm-191-disk-0.raw)" bs=1M count=2 conv=notrunc && vzdump 191 --storage slow' > /dev/null 2>&1
-on node4 sh -c 'RESTIC_PASSWORD=secret-enough exec restic --no-cache -r /mnt/shared/slow/*-vm-191-* check --read-data --limit-download 8' > /dev/null 2>&1 &
-within 60 on node4 sh -c 'ls /mnt/shared/slow/*-vm-191-*/locks/*'
+on node4 sh -c 'RESTIC_PASSWORD=secret-enough exec restic --no-cache -r /mnt/shared/slow/*-vm-191-* check --read-data --limit-download 8 > /run/check.log' 2> /dev/null &
+# restic leaves its lock behind if it is interrupted just after it has made it.
+within 60 on node4 grep -q 'load indexes' /run/check.log
 is "$(on node2 vzdump 191 --storage slow --lockwait 0 2>&1)" "*locked for a check or a prune*" "a backup respects the lock of a server with a slow clock"
 on node4 pkill -INT -x restic; wait $!
 on node2 vzdump 191 --storage slow --quiet; ok "and runs afterwards"
