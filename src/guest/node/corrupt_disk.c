@@ -67,16 +67,41 @@ is_on_local_storage(CfsClient *cfs, const char *volid)
     return storage != NULL && !storage_is_shared(storage);
 }
 
+/* A device is "scsi0", or "/machine/peripheral/virtio0/virtio-backend". */
+static bool
+has_failed_read(uint32_t vmid, const char *drive)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
+    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-blockstats", NULL, QMP_MS, NULL);
+    JsonArray *rows = q_json_rows(answer);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_auto(GStrv) names = g_strsplit(q_json_string(row, "qdev", ""), "/", -1);
+
+        if (g_strv_contains((const char *const *)names, drive)) {
+            return q_json_int(q_json_object(row, "stats"), "failed_rd_operations", 0) > 0;
+        }
+    }
+    return false;
+}
+
 bool
-guest_corrupt_disk_has_replica(CfsClient *cfs, uint32_t vmid, const char *drive)
+guest_corrupt_disk_needs_replica(CfsClient *cfs, uint32_t vmid, const char *drive, bool is_paused)
 {
     g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
     const GuestSection *section = file != NULL ? guest_config_main(file->config) : NULL;
     g_autofree char *volid = section != NULL ? guest_volume_of(section, drive) : NULL;
-    /* NULL for the EFI disk, which cannot be excluded */
-    g_autoptr(GuestDrive) parsed =
+    /* NULL for the EFI disk, which has neither option */
+    g_autoptr(GuestDrive) disk =
         volid != NULL ? guest_drive_parse(drive, guest_get(section, drive), NULL) : NULL;
 
-    return volid != NULL && (parsed == NULL || q_property_bool(parsed->options, "replicate", true))
-           && is_on_local_storage(cfs, volid) && guest_has_replication_job(cfs, vmid);
+    if (volid == NULL || (disk != NULL && !q_property_bool(disk->options, "replicate", true))
+        || !is_on_local_storage(cfs, volid) || !guest_has_replication_job(cfs, vmid)) {
+        return false;
+    }
+    /* With another action, the administrator has left errors to the guest, as for its own RAID. */
+    return is_paused
+           || (disk != NULL && g_str_equal(q_property_get(disk->options, "werror", "stop"), "stop")
+               && has_failed_read(vmid, drive));
 }

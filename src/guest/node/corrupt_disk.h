@@ -8,5 +8,8 @@
  *  @known: the previous result. It stays valid for a QEMU that does not respond. */
 JsonObject *guest_find_corrupt_disks(JsonObject *known);
 
-/** guest_corrupt_disk_has_replica: a replication job copies @drive of VM @vmid. */
-bool guest_corrupt_disk_has_replica(CfsClient *cfs, uint32_t vmid, const char *drive);
+/** guest_corrupt_disk_needs_replica: the corrupt @drive has a replica, and the VM cannot do without
+ *  it: it is paused, or its guest has failed to read from it.
+ *  @is_paused: by an I/O error */
+bool guest_corrupt_disk_needs_replica(CfsClient *cfs, uint32_t vmid, const char *drive,
+                                      bool is_paused);

@@ -47,24 +47,36 @@ steward_unref(GuestSteward *steward)
     }
 }
 
-/* QEMU repeats the request: if its storage is still full or offline, the VM pauses again at once.
- * With a @corrupt (nullable) drive it can never continue, but HA can start it from a replica. */
+/* HA then starts the VM from its replica. For other VMs, a notification says what to do. */
 static bool
-retry_or_kill(const GuestCall *call, const char *corrupt, GError **error)
+kill_if_lost(const GuestCall *call, const char *drive, bool is_paused, GError **error)
 {
     g_auto(GuestHa) ha = { 0 };
 
-    if (corrupt == NULL) {
-        return guest_resume(call, error);
-    }
     if (!guest_ha_read(call->cfs, call->vmid, &ha, NULL) || !ha.managed
         || !g_str_equal(ha.state, "started")
-        || !guest_corrupt_disk_has_replica(call->cfs, call->vmid, corrupt)) {
-        return true; /* the notification says what to do */
+        || !guest_corrupt_disk_needs_replica(call->cfs, call->vmid, drive, is_paused)) {
+        return true;
     }
     q_warn("VM %u cannot continue, because QEMU has marked its disk %s as corrupt: killing it",
-           call->vmid, corrupt);
+           call->vmid, drive);
     return guest_kill(call, error);
+}
+
+/* A resume repeats the request: if the storage is still full or offline, the VM pauses again at
+ * once. With a @corrupt (nullable) drive it can never succeed. */
+static bool
+handle_storage_error(const GuestCall *call, const char *corrupt, GError **error)
+{
+    g_autoptr(Operation) idle = !guest_is_frozen(call->vmid) ? operation_try(call->vmid) : NULL;
+    g_autofree char *status = idle != NULL ? guest_qmp_status(call->vmid, NULL) : NULL;
+    bool is_paused = g_strcmp0(status, "io-error") == 0;
+
+    if (corrupt == NULL) {
+        return !is_paused || guest_resume(call, error);
+    }
+    return (!is_paused && g_strcmp0(status, "running") != 0)
+           || kill_if_lost(call, corrupt, is_paused, error);
 }
 
 static void
@@ -78,16 +90,12 @@ retry_storage_errors(CfsClient *cfs, JsonObject *corrupt)
         GuestCall call = {
             .cfs = cfs, .vmid = pause->vmid, .undo = &guest_effects, .say = guest_say_nothing
         };
-        g_autoptr(Operation) idle =
-            g_str_equal(pause->state, "io-error") && !guest_is_frozen(call.vmid)
-                ? operation_try(call.vmid)
-                : NULL;
-        g_autofree char *status = idle != NULL ? guest_qmp_status(call.vmid, NULL) : NULL;
         g_autofree char *name = g_strdup_printf("%u", call.vmid);
+        const char *drive = q_json_string(corrupt, name, NULL);
         g_autoptr(GError) error = NULL;
 
-        if (g_strcmp0(status, "io-error") == 0
-            && !retry_or_kill(&call, q_json_string(corrupt, name, NULL), &error)) {
+        if ((drive != NULL || g_str_equal(pause->state, "io-error"))
+            && !handle_storage_error(&call, drive, &error)) {
             q_warn("VM %u: %s", call.vmid, error->message);
         }
     }

@@ -36,12 +36,13 @@ typedef struct {
     int pid_fd, socket;
     guint pid_source, socket_source, kill_source;
     GString *input;
-    bool keeps;       /* a thread keeps its records of changes, and then ends it */
-    const char *halt; /* static: why it stands still; NULL: it does not */
-    char *io_error;   /* (nullable): of the last I/O error that paused it */
-    bool has_run;     /* a QEMU that fails before is reported by its start or migration */
-    bool is_expected; /* the guest has powered off, or QEMU was asked to quit */
-    bool is_frozen;   /* by HA, when that was last checked */
+    bool keeps;          /* a thread keeps its records of changes, and then ends it */
+    const char *halt;    /* static: why it stands still; NULL: it does not */
+    char *io_error;      /* (nullable): of the last I/O error that paused it */
+    bool has_run;        /* a QEMU that fails before is reported by its start or migration */
+    bool is_expected;    /* the guest has powered off, or QEMU was asked to quit */
+    bool is_frozen;      /* by HA, when that was last checked */
+    bool awaits_failure; /* an image is corrupt, and no request of the guest has failed since */
     HaGuestState state;
 } Watched;
 
@@ -234,6 +235,10 @@ take_event(Watched *guest, const char *name, JsonObject *data)
         guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
         tell(guest, GUEST_WATCH_IO_ERROR);
     } else if (strcmp(name, "BLOCK_IMAGE_CORRUPTED") == 0) {
+        guest->awaits_failure = true;
+        tell(guest, GUEST_WATCH_CORRUPT);
+    } else if (strcmp(name, "BLOCK_IO_ERROR") == 0 && guest->awaits_failure) {
+        guest->awaits_failure = false;
         tell(guest, GUEST_WATCH_CORRUPT);
     }
     if (q_is_word_of("STOP RESUME SUSPEND WAKEUP RESET", name)) {
