@@ -4,17 +4,23 @@ import itertools
 import re
 import time
 
+import availability
 import preflights
 import replicas
+import settle
 from cluster import Refused
 from events import event
 from model import SCHEDULE, SCHEDULE_S, Event
 
 DATA_MIB = 32  # so that a full transfer exceeds what check 11 allows
+SPOILED_CLUSTER = 150  # of 64 KiB, beyond the guest's 8 MiB
 FULL_SHARE = 0.7
 FIRST_TRANSFER_S = 2 * DATA_MIB + 3 * SCHEDULE_S  # at 1 MB/s
 DAMAGED = "bs=64k seek=160 count=4"  # within the data, which the guest never writes
 READ_DAMAGED = 'for file in "$0"/*; do dd "if=$file" bs=64k skip=160 count=4 status=none | md5sum; done'
+# A failing device changes no timestamp. The arguments are the image, the offset and the new bytes.
+CHANGE_SILENTLY = 'touch -r $0 /run/time; printf "$2" | dd of=$0 bs=1 seek=$(($1)) conv=notrunc,fsync; touch -r /run/time $0'
+POINTER = "0x$(od -An -tx1 -j $(({} + 1)) -N 7 $0 | tr -d ' ')"  # of a qcow2 image, without its flags
 
 
 def create_replicated(run, storage, **properties):
@@ -172,3 +178,39 @@ def damaged_copy(run):
                    4 * SCHEDULE_S)
     if not is_small:
         require_intact()
+
+
+def corrupt_own_disk(run, vmid, image):
+    """A block that the guest does not use points to the table of reference counts, and is written."""
+    path = f"/nodes/{run.node}/qemu/{vmid}"
+    run.change("POST", f"{path}/status/stop")
+    run.await_that(f"VM {vmid} is stopped", lambda: not run.world.observers.alive(vmid), 30)
+    operate(run, "resize", vmid)
+    run.change("PUT", f"{path}/resize", disk="virtio0", size="10M")
+    run.world.vms[vmid].apply({"size": "10M"}, True)
+    table = run.cluster.on(run.node, "sh", "-c", f"first={POINTER.format(40)}; echo {POINTER.format('first')}", image)
+    run.shell([run.node], CHANGE_SILENTLY, image, int(table, 16) + 8 * SPOILED_CLUSTER, r"\200\0\0\0\0\1\0\0")
+    run.change("POST", f"{path}/status/start")
+    run.await_that(f"VM {vmid} is protected", lambda: run.is_protected(vmid))
+    run.cluster.on(run.node, "qm", "monitor", vmid,
+                   f'qemu-io -d virtio0/virtio-backend "write -q {64 * SPOILED_CLUSTER}k 64k"', check=False)
+
+
+@event("own_disk", "replica")
+def corrupt_image(run):
+    """A qcow2 image gets damaged metadata. The VM must continue from an intact copy."""
+    is_own = run.variant == "own_disk"
+    vmid, target = create_replicated(run, "local", format="qcow2", replication="sync" if is_own else "scheduled",
+                                     ha_options={"failback": 0})
+    image = f"/var/lib/vz/images/{vmid}/vm-{vmid}-disk-0.qcow2"
+    if is_own:
+        with run.fault("corrupt_image", vmid=vmid, restarts=True):
+            corrupt_own_disk(run, vmid, image)
+            run.await_that(f"VM {vmid} has left its disk", lambda: settle.executes(run.world, vmid) != run.node, 30)
+            run.await_that(f"VM {vmid} runs from its replica", lambda: settle.executes(run.world, vmid) == target,
+                           availability.FAILOVER_S)
+        return
+    time.sleep((SCHEDULE_S / 3 - time.time()) % SCHEDULE_S)  # between two replication runs
+    run.shell([target], CHANGE_SILENTLY, image, 79, r"\2")  # the flag with which QEMU marks an image as corrupt
+    require_jobs(run)
+    run.lose_node(run.node)
