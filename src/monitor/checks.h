@@ -20,7 +20,8 @@ bool monitor_check_replicas(const MonitorCluster *cluster,
 bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
 #define MONITOR_CORRUPT_DISK_FIELD "corrupt-disk"
 #define MONITOR_CORRUPT_DISK_REMEDY                                                                \
-    "Stop the VM. If it has a replica, start it again: HA then uses the replica, and without HA "  \
+    "Stop the VM. If that disk is replicated, start the VM again: HA then uses the replica, and "  \
+    "without HA "                                                                                  \
     "the error says how to. Otherwise restore a backup, or repair the image with 'qemu-img check " \
     "-r all'; " STORAGE_REPAIR_RISK "."
 /* "paused/": VMs that a fault has paused, and running VMs with a corrupt disk */

@@ -1,7 +1,9 @@
 /* quorate-lrmd: the local resource manager; holds this node's lease and ends its guests in time. */
 #include <stdlib.h>
 #include "guest/node/steward.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/core/lrm/lrm.h"
+#include "ha/crm_socket.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
 #include "ha/outage_risks.h"
@@ -110,6 +112,24 @@ on_guest(uint32_t vmid, GuestWatchEvent event, gpointer data)
     }
 }
 
+static bool
+is_recoverable(CfsClient *cfs, uint32_t vmid)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+
+    if (world == NULL || world->error != NULL || world->status->disarm_mode != NULL) {
+        return false;
+    }
+    g_autoptr(HaView) view = ha_view_new(world, &timing, cfs_client_node(cfs));
+    HaRound *round = ha_view_round(view);
+    const HaService *service = ha_status_service(round->status, sid);
+
+    return service != NULL && ha_world_config(world, sid) != NULL
+           && round_can_recover(round, service);
+}
+
 /* A node that goes down keeps its local manager, idle, to the end: one that exited would be started
  * again, and take the lease. That is just what a node needs that stays after all. */
 static bool
@@ -152,7 +172,7 @@ main(int argc, char **argv)
         return EXIT_FAILURE;
     }
     /* Guests that nobody put under HA are looked after as well. */
-    GuestSteward *steward = guest_steward_new("quorate-lrmd", on_guest, host);
+    GuestSteward *steward = guest_steward_new("quorate-lrmd", is_recoverable, on_guest, host);
     ha_host_set_watch(host, guest_steward_watch(steward));
     storage_block_prepare();
     OutageRisks *risks = outage_risks_new();

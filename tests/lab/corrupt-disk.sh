@@ -33,11 +33,23 @@ isnt "$(findings)" "*VM 101*cannot use its disk*" "and the finding has ended"
 
 vmid=102
 guest_create node1 102 --virtio0 local:0.01,format=qcow2 > /dev/null && spoil_table node1 && on node1 qm start 102 &&
-    within 90 guest_beats 102 && on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 102 && write_spoiled node1
+    on node1 pvesr create-local-job 102-0 node2 --disable 1 && within 90 guest_beats 102 && on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 102 && write_spoiled node1
 guest_ask 102 7001 'put two' 3 > /dev/null
-soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as corrupt*" "a VM without a replica pauses" findings
+soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as corrupt*" "a VM whose job has made no replica pauses" findings
 during 10 lab_says "*io-error*" on node1 qm status 102 --verbose 1; ok "and is not killed"
 on node1 ha-manager remove 102 && on node1 qm stop 102
+
+# QEMU 7.2 crashes if it is asked to describe such a disk.
+vmid=103
+guest_create_idle node1 103 --virtio0 shared:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 103 11 &&
+    on node1 qm disk move 103 virtio0 local --format qcow2 --delete 1 > /dev/null && spoil_table node1 &&
+    on node1 qm monitor 103 "qemu-io $(on node1 qm monitor 103 'info block -n' | grep -o '^format-virtio0[^:]*') reopen" && write_spoiled node1
+soon 30 "*VM 103 on node 'node1' cannot use its disk virtio0*" "a disk that was moved is reported too" findings
+is "$(on node1 qm monitor 103 'info block' 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "the monitor refuses to describe it"
+is "$(on node1 vzdump 103 --storage local 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "a backup says why it fails"
+guest_runs_on 103 node1; ok "QEMU survives all that"
+on node1 qm stop 103
+is "$(on node1 qm start 103 2>&1)" "*Image is corrupt*repair the image with*" "a start names the remedy"
 
 replicated 111 && on node1 pvesr create-local-job 111-1 node3 --schedule 2100-01-01 && within 60 job_copied_since node1 111-1 0 &&
     on node1 ha-manager add 111 2> /dev/null && within 60 ha_has_started node1 111 && run_once && mark_corrupt node2 && lab power off node1

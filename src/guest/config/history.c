@@ -115,14 +115,6 @@ has_job(const char *jobs_text, uint32_t vmid)
 }
 
 bool
-guest_has_replication_job(CfsClient *cfs, uint32_t vmid)
-{
-    g_autofree char *jobs = cfs_read_or_empty(cfs, "replication.cfg", NULL, NULL);
-
-    return jobs != NULL && has_job(jobs, vmid);
-}
-
-bool
 guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const char *subject,
                      GError **error)
 {

@@ -21,8 +21,6 @@ DiskHistory *guest_history_read(CfsClient *cfs, uint32_t vmid, GError **error);
  */
 bool guest_history_start(CfsClient *cfs, uint32_t vmid, int64_t *serial, GError **error);
 
-bool guest_has_replication_job(CfsClient *cfs, uint32_t vmid); /* false if that is unknown */
-
 /** guest_history_record: adds an event on this node. Does nothing if @vmid has neither a history
  *  nor a replication job. @subject: (nullable) */
 bool guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const char *subject,

@@ -1,43 +1,22 @@
 #include "guest/node/corrupt_disk.h"
 #include <string.h>
 #include "guest/config/file.h"
-#include "guest/config/history.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
+#include "guest/qemu/corrupt.h"
 #include "guest/qemu/process.h"
-#include "guest/qemu/qmp.h"
 #include "storage/storage.h"
-#include "sys/file.h"
-#include "sys/paths.h"
 
-enum { QMP_MS = 3000, OUTPUT_BYTES_MAX = 1 << 20 };
+enum { QMP_MS = 3000 };
 
-/* QEMU's output lasts longer than its event, which a restarted daemon has missed. */
-static bool
-may_have_corrupt_disk(uint32_t vmid)
-{
-    g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
-    size_t length = 0;
-    g_autofree char *output = q_file_read(path, OUTPUT_BYTES_MAX, &length, NULL);
-    static const char mark[] = "Marking image as corrupt";
-
-    return output == NULL ? g_file_test(path, G_FILE_TEST_EXISTS)
-                          : memmem(output, length, mark, strlen(mark)) != NULL;
-}
-
-/* QEMU cannot list its block nodes while it has a corrupt one. The query touches each storage and
- * could hang, so healthy VMs are not asked. Returns: (transfer full) (nullable) */
+/* (transfer full) (nullable) */
 static char *
 find_drive(uint32_t vmid, const char *known)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
-    g_autoptr(GError) error = NULL;
+    char *drive = NULL;
 
-    if (qmp != NULL && qmp_do(qmp, "query-named-block-nodes", NULL, QMP_MS, &error)) {
-        return NULL;
-    }
-    char *drive = error != NULL ? qmp_corrupt_drive(q_error_quote(error)) : NULL;
-    return drive != NULL ? drive : g_strdup(known);
+    return corrupt_find_drive(qmp, &drive, NULL) ? drive : g_strdup(known);
 }
 
 JsonObject *
@@ -50,7 +29,7 @@ guest_find_corrupt_disks(JsonObject *known)
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         g_autofree char *name = g_strdup_printf("%u", vmid);
         g_autofree char *drive =
-            may_have_corrupt_disk(vmid) ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
+            corrupt_is_logged(vmid) ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
 
         q_json_set_optional(drives, name, drive);
     }
@@ -97,7 +76,7 @@ guest_corrupt_disk_needs_replica(CfsClient *cfs, uint32_t vmid, const char *driv
         volid != NULL ? guest_drive_parse(drive, guest_get(section, drive), NULL) : NULL;
 
     if (volid == NULL || (disk != NULL && !q_property_bool(disk->options, "replicate", true))
-        || !is_on_local_storage(cfs, volid) || !guest_has_replication_job(cfs, vmid)) {
+        || !is_on_local_storage(cfs, volid)) {
         return false;
     }
     /* With another action, the administrator has left errors to the guest, as for its own RAID. */

@@ -1,15 +1,14 @@
 #pragma once
 #include "cfs/client/client.h"
 
-/* A QEMU that finds damage in the metadata of a qcow2 image marks the image as corrupt. It fails
- * each request to that disk from then on, so a retry cannot succeed. */
+/* The disks that a running QEMU has marked as corrupt (guest/qemu/corrupt.h). */
 
 /** guest_find_corrupt_disks: (transfer full): {VMID: drive} for the running VMs of this node.
  *  @known: the previous result. It stays valid for a QEMU that does not respond. */
 JsonObject *guest_find_corrupt_disks(JsonObject *known);
 
-/** guest_corrupt_disk_needs_replica: the corrupt @drive has a replica, and the VM cannot do without
- *  it: it is paused, or its guest has failed to read from it.
+/** guest_corrupt_disk_needs_replica: replication may copy the corrupt @drive, and the VM cannot do
+ *  without it: it is paused, or its guest has failed to read from it.
  *  @is_paused: by an I/O error */
 bool guest_corrupt_disk_needs_replica(CfsClient *cfs, uint32_t vmid, const char *drive,
                                       bool is_paused);

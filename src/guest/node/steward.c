@@ -22,6 +22,7 @@
 
 struct GuestSteward {
     char *program;
+    GuestRecoverable is_recoverable;
     GuestWatch *watch;
     GuestWatchFunc notify;
     gpointer data;
@@ -49,13 +50,15 @@ steward_unref(GuestSteward *steward)
 
 /* HA then starts the VM from its replica. For other VMs, a notification says what to do. */
 static bool
-kill_if_lost(const GuestCall *call, const char *drive, bool is_paused, GError **error)
+kill_if_lost(const GuestSteward *steward, const GuestCall *call, const char *drive, bool is_paused,
+             GError **error)
 {
     g_auto(GuestHa) ha = { 0 };
 
     if (!guest_ha_read(call->cfs, call->vmid, &ha, NULL) || !ha.managed
         || !g_str_equal(ha.state, "started")
-        || !guest_corrupt_disk_needs_replica(call->cfs, call->vmid, drive, is_paused)) {
+        || !guest_corrupt_disk_needs_replica(call->cfs, call->vmid, drive, is_paused)
+        || !steward->is_recoverable(call->cfs, call->vmid)) {
         return true;
     }
     q_warn("VM %u cannot continue, because QEMU has marked its disk %s as corrupt: killing it",
@@ -66,7 +69,8 @@ kill_if_lost(const GuestCall *call, const char *drive, bool is_paused, GError **
 /* A resume repeats the request: if the storage is still full or offline, the VM pauses again at
  * once. With a @corrupt (nullable) drive it can never succeed. */
 static bool
-handle_storage_error(const GuestCall *call, const char *corrupt, GError **error)
+handle_storage_error(const GuestSteward *steward, const GuestCall *call, const char *corrupt,
+                     GError **error)
 {
     g_autoptr(Operation) idle = !guest_is_frozen(call->vmid) ? operation_try(call->vmid) : NULL;
     g_autofree char *status = idle != NULL ? guest_qmp_status(call->vmid, NULL) : NULL;
@@ -76,11 +80,11 @@ handle_storage_error(const GuestCall *call, const char *corrupt, GError **error)
         return !is_paused || guest_resume(call, error);
     }
     return (!is_paused && g_strcmp0(status, "running") != 0)
-           || kill_if_lost(call, corrupt, is_paused, error);
+           || kill_if_lost(steward, call, corrupt, is_paused, error);
 }
 
 static void
-retry_storage_errors(CfsClient *cfs, JsonObject *corrupt)
+retry_storage_errors(const GuestSteward *steward, CfsClient *cfs)
 {
     g_autoptr(GPtrArray) pauses =
         cfs_quorate(cfs, NULL) ? guest_pauses_read(cfs, cfs_client_node(cfs)) : NULL;
@@ -91,11 +95,11 @@ retry_storage_errors(CfsClient *cfs, JsonObject *corrupt)
             .cfs = cfs, .vmid = pause->vmid, .undo = &guest_effects, .say = guest_say_nothing
         };
         g_autofree char *name = g_strdup_printf("%u", call.vmid);
-        const char *drive = q_json_string(corrupt, name, NULL);
+        const char *drive = q_json_string(steward->next_corrupt, name, NULL);
         g_autoptr(GError) error = NULL;
 
         if ((drive != NULL || g_str_equal(pause->state, "io-error"))
-            && !handle_storage_error(&call, drive, &error)) {
+            && !handle_storage_error(steward, &call, drive, &error)) {
             q_warn("VM %u: %s", call.vmid, error->message);
         }
     }
@@ -119,7 +123,7 @@ reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable
         && guest_reconcile(cfs, &unsettled, &error)) {
         operation_recover_all(cfs, &guest_effects);
         restore_tasks_start(cfs);
-        retry_storage_errors(cfs, steward->next_corrupt);
+        retry_storage_errors(steward, cfs);
         g_task_return_int(task, unsettled);
     } else {
         g_task_return_error(task, error);
@@ -394,11 +398,13 @@ on_connected(CfsClient *client, gpointer data)
 }
 
 GuestSteward *
-guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data)
+guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWatchFunc notify,
+                  gpointer data)
 {
     GuestSteward *steward = g_new0(GuestSteward, 1);
 
     steward->program = g_strdup(program);
+    steward->is_recoverable = is_recoverable;
     steward->notify = notify;
     steward->data = data;
     steward->refs = 1;

@@ -12,8 +12,13 @@ typedef struct GuestSteward GuestSteward;
  * guest_watch_io_errors(), "corrupt": as guest_find_corrupt_disks()}. */
 #define GUEST_HALTED_KEY "halted"
 
+/** GuestRecoverable: HA would start the VM on another node without anybody's consent. It is called
+ *  in a thread, and may wait. */
+typedef bool (*GuestRecoverable)(CfsClient *cfs, uint32_t vmid);
+
 /** guest_steward_new: @notify (nullable): told of each event, as by guest_watch_new(). */
-GuestSteward *guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data);
+GuestSteward *guest_steward_new(const char *program, GuestRecoverable is_recoverable,
+                                GuestWatchFunc notify, gpointer data);
 
 /** guest_steward_look: look now, not only when it is time. */
 void guest_steward_look(GuestSteward *steward);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "guest/qemu/process_setup.h"
 #include "guest/qemu/qmp.h"
+#include "storage/image.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
@@ -72,8 +73,12 @@ ended(pid_t pid, const char *log_path, GError **error)
     }
     g_autofree char *said = read_output(log_path);
     int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-    q_set_error(error, Q_ERROR_IO, "start failed: QEMU exited with code %d%s%s", code,
-                *said != '\0' ? ": " : "", said);
+    q_set_error(error, Q_ERROR_IO, "start failed: QEMU exited with code %d%s%s%s", code,
+                *said != '\0' ? ": " : "", said,
+                strstr(said, "Image is corrupt") != NULL
+                    ? "; restore a backup, or repair the image with 'qemu-img check -r "
+                      "all'; " STORAGE_REPAIR_RISK
+                    : "");
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "guest/confine/confinement.h"
 #include "guest/qemu/confined_qmp.h"
+#include "guest/qemu/corrupt.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
@@ -283,14 +284,8 @@ read_answer(Qmp *qmp, const char *command, int timeout_ms, GError **error)
         JsonObject *failure = q_json_object(message, "error");
         if (failure != NULL) {
             const char *text = q_json_string(failure, "desc", "no reason given");
-            g_autofree char *drive = qmp_corrupt_drive(text);
 
-            if (drive != NULL) {
-                q_set_error(error, Q_ERROR_IO, "VM %u: QEMU has marked the disk %s as corrupt",
-                            qmp->vmid, drive);
-            } else {
-                q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command, text);
-            }
+            q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command, text);
             q_error_set_quote(error, text);
             return NULL;
         }
@@ -314,6 +309,10 @@ JsonNode *
 qmp_exchange(Qmp *qmp, const char *command, JsonObject *arguments, int fd, QmpLimit limit,
              GError **error)
 {
+    if (!qmp->is_helper && !corrupt_check_command(qmp, qmp->vmid, command, arguments, error)) {
+        g_clear_pointer(&arguments, json_object_unref);
+        return NULL;
+    }
     QProgress progress = q_progress_start(limit.stall_ms);
     g_autoptr(GError) cause = NULL;
     JsonNode *answer = send_command_fd(qmp, command, arguments, fd, &cause)
@@ -620,16 +619,4 @@ qmp_agent_may_be_trimming(uint32_t vmid)
     struct stat status;
 
     return stat(mark, &status) == 0 && ABS(q_clock_system_s() - status.st_mtime) < TRIM_MAX_S;
-}
-
-/* The nodes of images are named "format-DRIVE", with a suffix after a move. */
-char *
-qmp_corrupt_drive(const char *text)
-{
-    static const char prefix[] = "Block device format-";
-
-    if (!g_str_has_prefix(text, prefix) || !g_str_has_suffix(text, " is ejected")) {
-        return NULL;
-    }
-    return g_strndup(text + strlen(prefix), strcspn(text + strlen(prefix), "- "));
 }

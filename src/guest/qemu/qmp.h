@@ -42,10 +42,6 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Qmp, qmp_free)
 JsonNode *qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms,
                       GError **error);
 
-/** qmp_corrupt_drive: (transfer full) (nullable): "scsi0", if @text is the error with which QEMU
- *  refuses to describe a disk that it has marked as corrupt. */
-char *qmp_corrupt_drive(const char *text);
-
 /** qmp_do: as qmp_command(), for those who only ask whether it worked. */
 bool qmp_do(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error);
 

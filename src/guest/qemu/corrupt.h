@@ -1,0 +1,17 @@
+#pragma once
+#include "guest/qemu/qmp.h"
+
+/* A QEMU that finds damage in the metadata of a qcow2 image marks the image as corrupt, and fails
+ * each request to it from then on. QEMU 7.2 crashes if it is asked to describe such a disk. */
+
+/** corrupt_is_logged: whether the VM's QEMU has ever done that. It does not ask QEMU. */
+bool corrupt_is_logged(uint32_t vmid);
+
+/** corrupt_find_drive: @drive: (out) (transfer full): "scsi0"; NULL if no such disk is attached.
+ *  Returns: false if QEMU does not tell */
+bool corrupt_find_drive(Qmp *qmp, char **drive, GError **error);
+
+/** corrupt_check_command: refuses @command if it would describe a corrupt disk.
+ *  @arguments: (nullable) */
+bool corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
+                           GError **error);
