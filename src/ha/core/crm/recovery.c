@@ -147,7 +147,7 @@ may_use_copy(HaRound *round, HaService *service, const HaConfig *config, const c
         ha_copies_lossless(config->copies, node) ? HA_EVENT_COPY_IN_SYNC : HA_EVENT_COPY_USED;
     round_emit(round,
                ha_event_new(used, HA_F_SID, service->sid, HA_F_NODE, node, HA_F_SECONDS, seconds,
-                            HA_F_WAITED, round_copy_waited_s(round, service), HA_F_END));
+                            HA_F_WAITED, round_copy_waited_s(round, service, node), HA_F_END));
     round_predict_copy_wait(round, service, node);
     round->approvals++;
     return true;

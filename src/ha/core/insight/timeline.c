@@ -230,7 +230,7 @@ take_placed(Casualty *casualty, const Event *event)
         json_array_add_object_element(incident->services, json_object_ref(casualty->row));
 }
 
-/* The manager counts until it decides, except while it waits for a newer copy. A node that is
+/* The manager counts until the VM's last possible write, and has waited since. A node that is
  * fenced writes nothing any more. */
 static void
 take_copy(Casualty *casualty, const Event *event)

@@ -161,9 +161,11 @@ round_awaited_copy(HaRound *round, const HaService *service, const char *node)
 }
 
 int
-round_copy_waited_s(const HaRound *round, const HaService *service)
+round_copy_waited_s(HaRound *round, const HaService *service, const char *node)
 {
-    return (int)waited_s(round, service);
+    int64_t since_s = round->world->wall_s - round_copy_loss_end_s(round, service, node);
+
+    return since_s > 0 ? (int)MIN(since_s, G_MAXINT) : -1;
 }
 
 void

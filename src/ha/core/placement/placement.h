@@ -81,7 +81,8 @@ const char *round_awaited_copy(HaRound *round, const HaService *service, const c
 bool round_waits_for_copy(HaRound *round, const HaService *service, const char *node);
 /** round_predict_copy_wait: a trial skips the wait, and notes it if it would run to its end */
 void round_predict_copy_wait(HaRound *round, const HaService *service, const char *node);
-int round_copy_waited_s(const HaRound *round, const HaService *service); /* -1: not at all */
+/** round_copy_waited_s: the time since round_copy_loss_end_s(); -1: none */
+int round_copy_waited_s(HaRound *round, const HaService *service, const char *node);
 void round_end_copy_wait(HaRound *round, const HaService *service);
 /** round_can_recover: another node would start @service without consent if its own were fenced */
 bool round_can_recover(HaRound *round, const HaService *service);

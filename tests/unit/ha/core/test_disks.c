@@ -23,6 +23,7 @@ typedef struct {
     HaLocal local;
     int64_t now_ms;
     int jobs;
+    int64_t copy_s; /* of the replica that was used, as the timeline derives it */
 } Fixture;
 
 static HaTime
@@ -171,6 +172,18 @@ pass(Fixture *f, int64_t seconds)
     f->world->wall_s += seconds;
 }
 
+static void
+note_used_copy(Fixture *f, const HaEvent *event)
+{
+    if (ha_event_kind(event) == HA_EVENT_COPY_USED) {
+        g_autofree char *text = ha_event_json(event, 0, "");
+        g_autoptr(JsonObject) fields = q_json_parse_object(text, -1, NULL);
+
+        f->copy_s =
+            f->world->wall_s - q_json_int(fields, "seconds", 0) - q_json_int(fields, "waited", 0);
+    }
+}
+
 /* Runs a round as a replay would: from the texts of the snapshot and of the CRM's memory. */
 static void
 expect(Fixture *f, const char *state, const char *node)
@@ -185,6 +198,7 @@ expect(Fixture *f, const char *state, const char *node)
     env_commit(&f->env, round.commit, NULL);
     for (guint i = 0; i < round.events->len; i++) {
         g_assert_cmpint(ha_event_kind(round.events->pdata[i]), !=, HA_EVENT_ROUND_ENDLESS);
+        note_used_copy(f, round.events->pdata[i]);
     }
     ha_status_free(f->world->status);
     f->world->status = ha_status_copy(round.status);
@@ -527,6 +541,7 @@ test_blackout(Fixture *f, gconstpointer is_unguarded)
     lose_node1(f);
     ha_disks_find_last_write(f->config, f->history, cluster_node(f->world, "node1"), reports);
     expect(f, is_unguarded != NULL ? "held" : "started", is_unguarded != NULL ? "node1" : "node3");
+    g_assert_cmpint(f->copy_s, ==, is_unguarded != NULL ? 0 : 950);
 }
 
 static void
