@@ -54,7 +54,9 @@ class Fate:
 def fate_of(process, processes, since, until):
     later = [other for other in processes if other["vmid"] == process["vmid"] and other["cont_ms"]
              and since < other["start_ms"] / 1000 <= until]
-    was_suspended = any(since < from_ms / 1000 <= until for one in (process, *later) for from_ms, _ in one["suspended"])
+    # A kill freezes the process first, also that of a migration's source.
+    was_suspended = any(since < from_ms / 1000 <= until and (to_ms or not one["end_ms"])
+                        for one in (process, *later) for from_ms, to_ms in one["suspended"])
     if not process["end_ms"] or process["end_ms"] / 1000 > until:
         return Fate("kept running", was_suspended=was_suspended)
     if not later:
