@@ -110,13 +110,14 @@ monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings)
 static void
 add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
 {
+    bool is_corrupt = pause->is_final && pause->corrupt != NULL;
     g_autofree char *vmid = g_strdup_printf("%u", pause->vmid);
     g_autofree char *key = g_strdup_printf("paused/%s/%s", node, vmid);
     g_autofree char *title =
         g_strdup_printf("VM %s is paused on node '%s': %s", vmid, node, pause->cause);
     g_autofree char *end = g_strdup_printf("VM %s is no longer paused on node '%s'", vmid, node);
     g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
-                                            pause->corrupt != NULL ? MONITOR_CORRUPT_DISK_REMEDY
+                                            is_corrupt ? MONITOR_CORRUPT_DISK_REMEDY
                                             : strcmp(pause->state, "io-error") == 0
                                                 ? "Free space on its storage, or repair the "
                                                   "storage. The VM then resumes within a minute."
@@ -124,7 +125,7 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     NotifyEvent *event = notify_event_new("vm-paused", node, NOTIFY_ERROR, title, body);
 
     notify_event_set_field(event, "vmid", vmid);
-    if (pause->corrupt != NULL) {
+    if (is_corrupt) {
         notify_event_set_field(event, MONITOR_CORRUPT_DISK_FIELD, pause->corrupt);
     }
     notify_findings_add(findings, key, 0, 0, event, end);

@@ -39,6 +39,22 @@ soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as 
 during 10 lab_says "*io-error*" on node1 qm status 102 --verbose 1; ok "and is not killed"
 on node1 ha-manager remove 102 && on node1 qm stop 102
 
+# The guest works on its first disk, whose storage fills up. Its second disk is corrupt.
+for node in node1 node2; do on "$node" sh -c 'mkdir /run/small && mount -t tmpfs -o size=32m small /run/small'; done
+vmid=104
+on node1 pvesm add dir small --path /run/small --content images --nodes node1,node2 &&
+    guest_create node1 104 --virtio1 local:0.01,format=qcow2,werror=report --virtio0 small:0.01,format=raw,cache=writethrough > /dev/null &&
+    on node1 qemu-io -c 'write -q 0 64k' "$(image 104)" && spoil_table node1 && on node1 qm start 104 && within 90 guest_beats 104 &&
+    on node1 pvesr create-local-job 104-0 node2 --schedule 2100-01-01 && within 60 job_copied_since node1 104-0 0 &&
+    on node1 ha-manager add 104 2> /dev/null && within 60 ha_has_started node1 104 && boot=$(guest_boot_id 104) && write_spoiled node1 virtio1
+soon 30 "*VM 104 on node 'node1' cannot use its disk virtio1*" "a second disk is reported" findings
+on node1 sh -c 'cat /dev/zero > /run/small/filler' 2> /dev/null
+guest_ask 104 7001 'put one' 3 > /dev/null
+soon 30 "*VM 104 is paused on node 'node1': a disk reported an I/O error: No space*" "a pause by another disk keeps its cause" findings
+on node1 rm /run/small/filler
+within 130 guest_beats 104 && [ "$(guest_boot_id 104)" = "$boot" ]; ok "and ends with it, without a kill"
+on node1 ha-manager remove 104 && on node1 qm stop 104
+
 # QEMU 7.2 crashes if it is asked to describe such a disk.
 vmid=103
 guest_create_idle node1 103 --virtio0 shared:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 103 11 &&
@@ -47,7 +63,9 @@ guest_create_idle node1 103 --virtio0 shared:0.01,format=qcow2 --start 1 > /dev/
 soon 30 "*VM 103 on node 'node1' cannot use its disk virtio0*" "a disk that was moved is reported too" findings
 is "$(on node1 qm monitor 103 'info block' 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "the monitor refuses to describe it"
 is "$(on node1 vzdump 103 --storage local 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "a backup says why it fails"
-guest_runs_on 103 node1; ok "QEMU survives all that"
+is "$(on node1 qm suspend 103 --todisk 1 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "so does hibernation"
+lab_says "*qmpstatus: running*" on node1 qm status 103 --verbose 1; ok "the VM survives all that"
+isnt "$(findings)" "*not cleaned up*" "and nothing is left behind"
 on node1 qm stop 103
 is "$(on node1 qm start 103 2>&1)" "*Image is corrupt*repair the image with*" "a start names the remedy"
 

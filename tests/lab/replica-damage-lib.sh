@@ -26,7 +26,7 @@ os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))' "$(image "$vmid")" 
 mark_corrupt() { poke "$1" 79 02; }
 # The last blocks point to the table of reference counts. QEMU gives the disk up when one is written.
 spoil_table() { poke "$1" 'l2 + 150 * 8' 8000000000010000; }
-write_spoiled() { on "$1" qm monitor "$vmid" 'qemu-io -d virtio0/virtio-backend "write -q -f -P 33 9600k 64k"' > /dev/null 2>&1; }
+write_spoiled() { on "$1" qm monitor "$vmid" "qemu-io -d ${2:-virtio0}/virtio-backend \"write -q -f -P 33 9600k 64k\"" > /dev/null 2>&1; } # NODE [DRIVE]
 runs_spoiled() { # VMID [options of the disk]: an idle VM on node1
     vmid=$1
     guest_create_idle node1 "$vmid" --virtio0 "local:0.01,format=qcow2${2:+,$2}" --start 1 > /dev/null && vm_write node1 "$vmid" 11 &&

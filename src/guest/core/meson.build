@@ -9,6 +9,7 @@ guest_core_command = static_library('guest-core-command',
   'backing_node.c', 'rehearsal.c',
   'block_address.c', 'cpu_features.c', 'cpu_model.c', 'plug.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c',
   'qemu_devices.c', 'qemu_disks.c', 'qemu_display.c', 'qemu_firmware.c', 'qemu_net.c', 'shell_split.c',
+  'tracking_name.c',
   dependencies: base_dep)
 guest_core_dep = declare_dependency(link_with: [guest_core_command, guest_core], dependencies: base_dep)
 pure += [guest_core, guest_core_command]

@@ -1,4 +1,4 @@
-#include "guest/qemu/tracking_name.h"
+#include "guest/core/tracking_name.h"
 #include "base/property_string.h"
 
 /* No storage's ID begins with a digit. */

@@ -530,11 +530,12 @@ settle_drive(const GuestCopy *copy, GuestFile *file, const char *key, const Effe
         return false;
     }
     if (pivots && !check_image(copy, key, &cause)) {
+        if (cause->code != Q_ERROR_CONFLICT) {
+            return q_propagate_error(error, &cause); /* its volume is unknown */
+        }
         guest_say(call, "WARN: %s: the VM continues on '%s': %s", key, effect->volume,
                   failure != NULL ? failure : cause->message);
-        return cause->code == Q_ERROR_CONFLICT
-                   ? guest_move_revert(call, file, key, effect->volume, error)
-                   : q_propagate_error(error, &cause);
+        return guest_move_revert(call, file, key, effect->volume, error);
     }
     /* Flash memory never grows. */
     if (pivots && strcmp(key, "efidisk0") != 0

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/qemu/filter.h"
-#include "guest/qemu/tracking_name.h"
+#include "guest/core/tracking_name.h"
 
 /*
  * The dirty bitmaps of backups: in a running QEMU, and saved by changes.h while the VM is stopped.

@@ -1,7 +1,7 @@
 #include "guest/node/paused.h"
 #include <string.h>
-#include "base/property_string.h"
 #include "guest/node/steward.h"
+#include "guest/qemu/corrupt.h"
 
 static const struct {
     const char *state, *cause;
@@ -41,6 +41,7 @@ pause_new(const char *vmid, const char *state, const char *detail)
             pause->is_fault = states[i].is_fault;
         }
     }
+    pause->is_final = g_strcmp0(detail, CORRUPT_IO_ERROR) == 0;
     pause->cause = g_strjoin(": ", cause, detail, NULL);
     return pause;
 }
@@ -77,7 +78,7 @@ mark_corrupt(GPtrArray *pauses, JsonObject *drives)
         }
         g_free(pause->corrupt);
         pause->corrupt = g_strdup(q_json_string(drives, vmid->data, ""));
-        if (q_is_word_of("running io-error", pause->state)) {
+        if (pause->is_final || g_str_equal(pause->state, "running")) {
             g_free(pause->cause);
             pause->cause =
                 g_strdup_printf("QEMU has marked its disk %s as corrupt", pause->corrupt);

@@ -11,6 +11,7 @@ typedef struct {
     bool is_fault; /* false: a user or the guest asked for it, or HA */
     bool is_by_ha; /* its node has suspended it, after the loss of its HA lease */
     char *corrupt; /* (nullable): the drive that QEMU has marked as corrupt */
+    bool is_final; /* a request to a corrupt disk has paused it, so it cannot resume */
 } GuestPause;
 
 /** guest_pauses_read: (transfer full) (element-type GuestPause): sorted by VMID. @node must be

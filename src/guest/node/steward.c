@@ -67,20 +67,20 @@ kill_if_lost(const GuestSteward *steward, const GuestCall *call, const char *dri
 }
 
 /* A resume repeats the request: if the storage is still full or offline, the VM pauses again at
- * once. With a @corrupt (nullable) drive it can never succeed. */
+ * once. That also shows whether the request was for the @corrupt (nullable) drive. */
 static bool
 handle_storage_error(const GuestSteward *steward, const GuestCall *call, const char *corrupt,
-                     GError **error)
+                     bool is_final, GError **error)
 {
     g_autoptr(Operation) idle = !guest_is_frozen(call->vmid) ? operation_try(call->vmid) : NULL;
     g_autofree char *status = idle != NULL ? guest_qmp_status(call->vmid, NULL) : NULL;
-    bool is_paused = g_strcmp0(status, "io-error") == 0;
 
-    if (corrupt == NULL) {
-        return !is_paused || guest_resume(call, error);
+    if (g_strcmp0(status, "io-error") == 0) {
+        return corrupt != NULL && is_final ? kill_if_lost(steward, call, corrupt, true, error)
+                                           : guest_resume(call, error);
     }
-    return (!is_paused && g_strcmp0(status, "running") != 0)
-           || kill_if_lost(steward, call, corrupt, is_paused, error);
+    return corrupt == NULL || g_strcmp0(status, "running") != 0
+           || kill_if_lost(steward, call, corrupt, false, error);
 }
 
 static void
@@ -99,7 +99,7 @@ retry_storage_errors(const GuestSteward *steward, CfsClient *cfs)
         g_autoptr(GError) error = NULL;
 
         if ((drive != NULL || g_str_equal(pause->state, "io-error"))
-            && !handle_storage_error(steward, &call, drive, &error)) {
+            && !handle_storage_error(steward, &call, drive, pause->is_final, &error)) {
             q_warn("VM %u: %s", call.vmid, error->message);
         }
     }
@@ -355,16 +355,15 @@ static void
 on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
     GuestSteward *steward = data;
-    g_autofree char *name = g_strdup_printf("%u", vmid);
-    bool is_corrupt =
-        event == GUEST_WATCH_CORRUPT || json_object_has_member(steward->corrupt, name);
+    bool is_corrupt = event == GUEST_WATCH_CORRUPT;
+    bool has_changed = event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted);
 
-    if (event == GUEST_WATCH_IO_ERROR && !is_corrupt) {
+    if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
     } else if ((event == GUEST_WATCH_ENDED || is_corrupt) && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
     }
-    if (event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted)) {
+    if (has_changed || is_corrupt) {
         tell_halted(steward);
     }
     if (steward->notify != NULL) {

@@ -12,6 +12,7 @@
 #include "guest/node/crash.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/changes.h"
+#include "guest/qemu/corrupt.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/kill_mark.h"
 #include "guest/qemu/poweroff.h"
@@ -211,6 +212,20 @@ take_shutdown(Watched *guest, JsonObject *data)
     end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
 }
 
+/* Several requests may fail in one pause. That of a corrupt disk decides, because it is final. */
+static void
+take_io_error(Watched *guest, const char *reason)
+{
+    if (g_strcmp0(guest->io_error, CORRUPT_IO_ERROR) == 0) {
+        return;
+    }
+    g_free(guest->io_error);
+    guest->io_error = g_strdup(reason);
+    bool is_corrupt = g_strcmp0(reason, CORRUPT_IO_ERROR) == 0 || guest->awaits_failure;
+    guest->awaits_failure = false;
+    tell(guest, is_corrupt ? GUEST_WATCH_CORRUPT : GUEST_WATCH_IO_ERROR);
+}
+
 static void
 take_event(Watched *guest, const char *name, JsonObject *data)
 {
@@ -222,6 +237,7 @@ take_event(Watched *guest, const char *name, JsonObject *data)
         set_phase(guest, HA_GUEST_PAUSED);
     } else if (q_is_word_of("RESUME WAKEUP", name)) {
         guest->state.resumes++;
+        g_clear_pointer(&guest->io_error, g_free);
     } else if (strcmp(name, "RESET") == 0 && data != NULL && !q_json_bool(data, "guest", true)) {
         guest->state.resets++;
     } else if (strcmp(name, "RESET") == 0) {
@@ -231,9 +247,7 @@ take_event(Watched *guest, const char *name, JsonObject *data)
     } else if (strcmp(name, "WATCHDOG") == 0 && q_is_word_of("shutdown poweroff", action)) {
         guest_poweroff_request(guest->vmid, &guest->process, 0); /* not the guest's decision */
     } else if (strcmp(name, "BLOCK_IO_ERROR") == 0 && strcmp(action, "stop") == 0) {
-        g_free(guest->io_error);
-        guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
-        tell(guest, GUEST_WATCH_IO_ERROR);
+        take_io_error(guest, q_json_string(data, "reason", NULL));
     } else if (strcmp(name, "BLOCK_IMAGE_CORRUPTED") == 0) {
         guest->awaits_failure = true;
         tell(guest, GUEST_WATCH_CORRUPT);

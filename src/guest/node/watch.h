@@ -16,7 +16,7 @@ typedef enum {
     GUEST_WATCH_SHUTDOWN, /* the guest powered itself off, QEMU is told to quit */
     GUEST_WATCH_PANICKED, /* the guest's kernel said so (pvpanic) */
     GUEST_WATCH_IO_ERROR, /* paused by an error of its storage */
-    GUEST_WATCH_CORRUPT,  /* an image has damaged metadata; again at the first failed request */
+    GUEST_WATCH_CORRUPT,  /* an image has damaged metadata; again when a request fails for that */
     GUEST_WATCH_HALT,     /* it has come to stand still, or goes on: guest_watch_halted() */
     GUEST_WATCH_ENDED,    /* its process is gone: guest_reconcile() clears its record */
 } GuestWatchEvent;

@@ -2,6 +2,7 @@
 #include <unistd.h>
 #include "guest/operation/operation_priv.h"
 #include "guest/operation/restore_guard.h"
+#include "guest/qemu/corrupt.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
 #include "sys/clock.h"
@@ -304,8 +305,11 @@ enter(Operation *pushed, int wait_ms, GError **error)
     g_autoptr(Operation) operation = pushed;
     bool replicates = (operation->row->flags & OPERATION_REPLICATES) != 0
                       || operation->row == operation_row(OPERATION_SYNC);
+    bool needs_disks = (operation->row->flags & OPERATION_NEEDS_DISKS) != 0;
 
-    if (!undo_check_table(&operation->call, error) || !take_locks(operation, wait_ms, error)
+    if (!undo_check_table(&operation->call, error)
+        || (needs_disks && !corrupt_check_vm(operation->call.vmid, error))
+        || !take_locks(operation, wait_ms, error)
         || (replicates && !restore_guard_check_replication(&operation->call, error))
         || !settle(operation, error)
         || (operation->row->run_state == OPERATION_EXCLUSIVE

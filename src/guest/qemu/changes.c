@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "storage/core/qcow2_links.h"
-#include "guest/qemu/tracking_name.h"
+#include "guest/core/tracking_name.h"
 #include "guest/qemu/zvol_mark.h"
 #include "storage/deadline.h"
 #include "sys/fd.h"

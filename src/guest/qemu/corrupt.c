@@ -1,6 +1,7 @@
 #include "guest/qemu/corrupt.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -85,17 +86,31 @@ describes_disks(const char *command, JsonObject *arguments)
     return q_is_word_of("query-block query-named-block-nodes", command);
 }
 
-bool
-corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
-                      GError **error)
+static bool
+check_disks(Qmp *qmp, uint32_t vmid, GError **error)
 {
     g_autofree char *drive = NULL;
 
-    if (!describes_disks(command, arguments) || !corrupt_is_logged(vmid)) {
-        return true;
-    }
     return corrupt_find_drive(qmp, &drive, error)
            && (drive == NULL
                || q_set_error(error, Q_ERROR_IO, "VM %u: QEMU has marked the disk %s as corrupt",
                               vmid, drive));
+}
+
+bool
+corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
+                      GError **error)
+{
+    return !describes_disks(command, arguments) || !corrupt_is_logged(vmid)
+           || check_disks(qmp, vmid, error);
+}
+
+bool
+corrupt_check_vm(uint32_t vmid, GError **error)
+{
+    if (!corrupt_is_logged(vmid) || !guest_running(vmid)) {
+        return true;
+    }
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    return qmp != NULL && check_disks(qmp, vmid, error);
 }

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "guest/qemu/tracking_name.h"
+#include "guest/core/tracking_name.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

@@ -3,5 +3,5 @@ guest_layers += static_library('guest-qemu',
   'gate_notes.c', 'graph_permit.c', 'kill_mark.c', 'launch.c', 'migration.c', 'mirror.c', 'nfs_writes.c', 'poweroff.c',
   'process.c', 'process_setup.c', 'qmp.c', 'qmp_fence.c', 'sockets.c', 'unkillable.c', 'volume_file.c', 'writes.c',
   'confined_command.c', 'confined_qmp.c', 'corrupt.c',
-  'tracking_name.c', 'zvol_mark.c',
+  'zvol_mark.c',
   dependencies: guest_deps)

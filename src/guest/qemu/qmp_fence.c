@@ -4,11 +4,13 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "guest/qemu/corrupt.h"
 #include "guest/qemu/qmp.h"
 
 enum { INPUT_MAX_BYTES = 4 << 20 };
 
 struct QmpFence {
+    uint32_t vmid;
     int fd;
     GString *input;
     QmpFenceState state;
@@ -68,6 +70,7 @@ qmp_fence_open(uint32_t vmid)
     QmpFence *fence = g_new0(QmpFence, 1);
 
     fence->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    fence->vmid = vmid;
     fence->input = g_string_new(NULL);
     /* A VM that the first release started has no monitor for this purpose. */
     if (!connect_to(fence->fd, vmid, "qmp-fence")) {
@@ -154,7 +157,11 @@ take_status(QmpFence *fence, JsonObject *status)
         /* A VM that stopped for an I/O error repeats the request when it continues. */
         fence->state.was_paused =
             !fence->owes_continue && strcmp(fence->state.status, "io-error") != 0;
-        send_query(fence, "query-block");
+        if (corrupt_is_logged(fence->vmid)) {
+            fence->state.io_error = true; /* the query could crash QEMU */
+        } else {
+            send_query(fence, "query-block");
+        }
     }
 }
 

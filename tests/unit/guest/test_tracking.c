@@ -1,4 +1,4 @@
-#include "guest/qemu/tracking_name.h"
+#include "guest/core/tracking_name.h"
 
 #define TREE "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 

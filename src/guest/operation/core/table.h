@@ -61,6 +61,7 @@ enum {
     OPERATION_INTERNAL = 1 << 9,        /* not in the manual */
     OPERATION_MAY_KEEP_SYNC = 1 << 10,  /* it calls guest_sync_suspend() itself if it has to */
     OPERATION_DURING_RESTORE = 1 << 11, /* it passes the lock of a live restore */
+    OPERATION_NEEDS_DISKS = 1 << 12,    /* it could not be undone in a QEMU with a corrupt disk */
 };
 
 typedef struct {
