@@ -55,7 +55,7 @@ on node1 rm /run/small/filler
 within 130 guest_beats 104 && [ "$(guest_boot_id 104)" = "$boot" ]; ok "and ends with it, without a kill"
 on node1 ha-manager remove 104 && on node1 qm stop 104
 
-# QEMU 7.2 crashes if it is asked to describe such a disk.
+# QEMU crashes if it is asked to describe such a disk.
 vmid=103
 guest_create_idle node1 103 --virtio0 shared:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 103 11 &&
     on node1 qm disk move 103 virtio0 local --format qcow2 --delete 1 > /dev/null && spoil_table node1 &&

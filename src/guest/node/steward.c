@@ -32,7 +32,7 @@ struct GuestSteward {
     bool boots;          /* guests are started with the node, which takes as long as they ask for */
     bool deletes;        /* leftover volumes are being deleted */
     bool balloons;       /* a round of ballooning is under way */
-    bool halted;         /* the cluster was told last of guests that stand still */
+    bool halted;         /* the last published status listed paused VMs */
     int refs;            /* the daemon, and what is under way */
     JsonObject *corrupt; /* as guest_find_corrupt_disks(); unchanged while it is busy */
     JsonObject *next_corrupt; /* belongs to the thread while it is busy */

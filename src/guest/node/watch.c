@@ -38,7 +38,7 @@ typedef struct {
     guint pid_source, socket_source, kill_source;
     GString *input;
     bool keeps;          /* a thread keeps its records of changes, and then ends it */
-    const char *halt;    /* static: why it stands still; NULL: it does not */
+    const char *halt;    /* static: its state while it is paused; else NULL */
     char *io_error;      /* (nullable): of the last I/O error that paused it */
     bool has_run;        /* a QEMU that fails before is reported by its start or migration */
     bool is_expected;    /* the guest has powered off, or QEMU was asked to quit */

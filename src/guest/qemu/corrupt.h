@@ -2,7 +2,7 @@
 #include "guest/qemu/qmp.h"
 
 /* A QEMU that finds damage in the metadata of a qcow2 image marks the image as corrupt, and fails
- * each request to it from then on. QEMU 7.2 crashes if it is asked to describe such a disk. */
+ * each request to it from then on. QEMU crashes if it is asked to describe such a disk. */
 
 /** corrupt_is_logged: whether the VM's QEMU has ever done that. It does not ask QEMU. */
 bool corrupt_is_logged(uint32_t vmid);
