@@ -160,26 +160,70 @@ stop_vms(const Prediction *prediction, HaWorld *world, const char *node, const c
     return failing_over;
 }
 
+/* Returns: (nullable): the node on which the VM runs again in @trial */
+static const char *
+restarts_on(HaTrial *trial, const char *sid)
+{
+    const HaService *service = prediction_service(ha_trial_world(trial), sid);
+
+    return service != NULL && !ha_outcome_is_down(trial, service) ? service->node : NULL;
+}
+
+/* @view: of @trial. Returns: whether the VM stays down in it */
+static bool
+predict_stays_down(const Prediction *prediction, HaTrial *trial, HaView *view, const char *sid,
+                   const char *node)
+{
+    const HaService *service = prediction_service(ha_trial_world(trial), sid);
+
+    if (service == NULL || !ha_outcome_is_down(trial, service))
+        return false;
+    g_autoptr(JsonObject) down = ha_outcome_stays_down(trial, view, service);
+    consequence_add(prediction->consequences, "vm-stops", ha_sid_vmid(sid), "node", node, "cause",
+                    q_json_string(down, "cause", NULL), "reason",
+                    q_json_string(down, "reason", NULL), NULL);
+    return true;
+}
+
+static bool
+has_shared_and_local_vms(const HaWorld *world, const GPtrArray *sids)
+{
+    guint shared = 0;
+
+    for (guint i = 0; i < sids->len; i++)
+        shared += ha_world_config(world, sids->pdata[i])->copies == NULL;
+    return shared > 0 && shared < sids->len;
+}
+
+/* HA recovers a replicated VM once its node has left. It recovers a VM on shared storage earlier if
+ * the node is slow to leave, and the order can change the targets. So a target is named only if it
+ * is the same for a quick and for a slow shutdown. @trial continues with the quick one. */
 static void
 predict_failovers(const Prediction *prediction, HaTrial *trial, const GPtrArray *sids,
                   const char *node)
 {
+    g_autoptr(HaTrial) slow =
+        has_shared_and_local_vms(ha_trial_world(trial), sids) ? ha_trial_fork(trial) : NULL;
+
+    power_off(prediction, trial, node);
+    if (slow != NULL) {
+        ha_trial_stop_lrm(slow, node);
+        ha_trial_run(slow);
+        power_off(prediction, slow, node);
+    }
+    HaTrial *other = slow != NULL ? slow : trial;
     g_autoptr(HaView) view = ha_trial_view(trial);
+    g_autoptr(HaView) other_view = ha_trial_view(other);
 
     for (guint i = 0; i < sids->len; i++) {
-        const HaService *service = prediction_service(ha_trial_world(trial), sids->pdata[i]);
-        uint32_t vmid = ha_sid_vmid(sids->pdata[i]);
+        const char *sid = sids->pdata[i], *target = restarts_on(trial, sid);
 
-        if (service != NULL && !ha_outcome_is_down(trial, service)) {
-            consequence_add(prediction->consequences, "vm-restarts", vmid, "node", node, "target",
-                            service->node, NULL);
-        } else if (service != NULL) {
-            g_autoptr(JsonObject) down = ha_outcome_stays_down(trial, view, service);
-
-            consequence_add(prediction->consequences, "vm-stops", vmid, "node", node, "cause",
-                            q_json_string(down, "cause", NULL), "reason",
-                            q_json_string(down, "reason", NULL), NULL);
-        }
+        if (predict_stays_down(prediction, trial, view, sid, node)
+            || predict_stays_down(prediction, other, other_view, sid, node) || target == NULL)
+            continue;
+        consequence_add(prediction->consequences, "vm-restarts", ha_sid_vmid(sid), "node", node,
+                        "target", g_strcmp0(target, restarts_on(other, sid)) == 0 ? target : NULL,
+                        NULL);
     }
 }
 
@@ -294,7 +338,6 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
         begin_maintenance(after, node);
     g_autoptr(GPtrArray) failing_over =
         stop_vms(prediction, ha_trial_world(after), node, freezes ? policy : NULL);
-    power_off(prediction, after, node);
     predict_failovers(prediction, after, failing_over, node);
     predict_partner_moves(prediction, before, after, node);
     predict_failed_returns(prediction, node);

@@ -278,6 +278,22 @@ test_replica(void)
               "and the replica lacks the last writes\n");
 }
 
+/* If node1 leaves at once, VM 100 fills node2, and VM 103 starts on node3. If its shutdown takes a
+ * while, VM 103 is recovered first, on node2. */
+static void
+test_order_of_recoveries(void)
+{
+    g_auto(Fixture) f = fixture_new(3, 4, JOB_TO_NODE2);
+
+    give_local_disk(&f, "vm:100", "node2");
+    predict_node_down(&f.prediction, "node1", false);
+    JsonObject *replicated = consequence_find(f.prediction.consequences, "vm-restarts", 100);
+    JsonObject *shared = consequence_find(f.prediction.consequences, "vm-restarts", 103);
+    g_assert_cmpstr(q_json_string(replicated, "target", NULL), ==, "node2");
+    g_assert_nonnull(shared);
+    g_assert_cmpstr(q_json_string(shared, "target", NULL), ==, NULL);
+}
+
 /* ------------------------------------------------------------------ other actions */
 
 #define HOME_RULE "node-affinity: home\n\tresources vm:100\n\tnodes node1\n\tstrict 1\n"
@@ -509,6 +525,7 @@ main(int argc, char **argv)
     g_test_add_func("/preflight/single-node", test_single_node);
     g_test_add_func("/preflight/without-quorum", test_without_quorum);
     g_test_add_func("/preflight/replica", test_replica);
+    g_test_add_func("/preflight/order-of-recoveries", test_order_of_recoveries);
     g_test_add_func("/preflight/maintenance", test_maintenance);
     g_test_add_func("/preflight/evacuation", test_evacuation);
     g_test_add_func("/preflight/rule", test_rule);

@@ -558,6 +558,17 @@ ha_trial_fail(HaTrial *trial, const char *node)
         trial->world->quorate && ha_trial_keeps_quorum(trial->world, NULL, NULL);
 }
 
+void
+ha_trial_stop_lrm(HaTrial *trial, const char *node)
+{
+    HaNode *info = g_hash_table_lookup(trial->world->nodes, node);
+
+    replace(&info->refusal, "its LRM has stopped");
+    replace(&info->readiness.lrm_fault, info->refusal);
+    replace(&local_manager(trial, node)->state, "lost_agent_lock");
+    ha_world_apply_pending(trial->world);
+}
+
 bool
 ha_trial_has_failed(const HaTrial *trial, const char *node)
 {

@@ -29,6 +29,9 @@ HaWorld *ha_trial_world(HaTrial *trial); /* to look at, and to change before the
 /** ha_trial_fail: @node loses its power; without a majority left, so does the cluster its quorum */
 void ha_trial_fail(HaTrial *trial, const char *node);
 
+/** ha_trial_stop_lrm: the LRM of @node has exited, and the node is still a member */
+void ha_trial_stop_lrm(HaTrial *trial, const char *node);
+
 /** ha_trial_set_rules: @text of rules.cfg from now on */
 void ha_trial_set_rules(HaTrial *trial, const char *text);
 
