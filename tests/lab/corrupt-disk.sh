@@ -37,7 +37,10 @@ guest_create node1 102 --virtio0 local:0.01,format=qcow2 > /dev/null && spoil_ta
 guest_ask 102 7001 'put two' 3 > /dev/null
 soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as corrupt*" "a VM whose job has made no replica pauses" findings
 during 10 lab_says "*io-error*" on node1 qm status 102 --verbose 1; ok "and is not killed"
-on node1 ha-manager remove 102 && on node1 qm stop 102
+pid=$(guest_pid 102)
+lab partition node1 node2 node3 && within 60 guest_is_suspended 102 node1 && lab heal && within 90 guest_runs_on 102 node1
+is "$(guest_pid 102)" "$pid" "its process survives a loss of quorum"
+within 60 on node1 ha-manager remove 102 && on node1 qm stop 102
 
 # The guest works on its first disk, whose storage fills up. Its second disk is corrupt.
 for node in node1 node2; do on "$node" sh -c 'mkdir /run/small && mount -t tmpfs -o size=32m small /run/small'; done
