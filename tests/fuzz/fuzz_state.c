@@ -47,6 +47,7 @@ check_object(JsonObject *object)
 {
     g_autoptr(ClusterVersion) version = cluster_version_from_json(object);
     g_autoptr(GHashTable) waits = ha_lrm_waits_parse(object);
+    g_autoptr(ShutdownReport) next_boot = shutdown_report_from_list(object);
     HaFreeMemory memory = ha_free_memory_parse(object);
     g_autoptr(GString) out = g_string_new("{");
     g_autoptr(GError) error = NULL;
