@@ -43,6 +43,8 @@ q_stop_take(void)
 {
     bool taken = holds > 0 && stopped != 0;
 
-    stopped = taken ? 0 : stopped;
+    if (taken) { /* any other write could undo a signal that has just arrived */
+        stopped = 0;
+    }
     return taken;
 }
