@@ -363,7 +363,7 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     } else if ((event == GUEST_WATCH_ENDED || is_corrupt) && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
     }
-    if (has_changed || is_corrupt) {
+    if (has_changed || is_corrupt || event == GUEST_WATCH_IO_ERROR) {
         tell_halted(steward);
     }
     if (steward->notify != NULL) {
