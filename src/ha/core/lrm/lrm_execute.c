@@ -442,6 +442,22 @@ holds_slot(HaEnv *env, const Worker *worker)
            || ha_elapsed_ms(worker->begun, env->now(env)) < LRM_QUICK_JOB_MS;
 }
 
+/* A1: the host stays up until its migrations have ended, and HA recovers its VMs only after that.
+ * So they keep running until then. */
+static bool
+stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker)
+{
+    if (worker->uid != NULL || worker->reset || !lrm_is_migrating(lrm))
+        return false;
+    if (!lrm->delays_stops)
+        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT,
+                                  "the shutdown waits for a migration: the other VMs keep running "
+                                  "until it has ended",
+                                  HA_F_END));
+    lrm->delays_stops = true;
+    return true;
+}
+
 bool
 lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
@@ -456,7 +472,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
             lrm_abort_unwanted_start(lrm, env, world, worker);
         } else if (is_void(lrm, worker)) {
             g_ptr_array_remove_index(lrm->workers, i);
-        } else {
+        } else if (!stop_awaits_migration(lrm, env, worker)) {
             g_ptr_array_add(waiting, worker);
         }
     }

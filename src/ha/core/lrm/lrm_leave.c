@@ -288,8 +288,8 @@ any_may_still_migrate(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     return false;
 }
 
-static bool
-is_migrating(const Lrm *lrm)
+bool
+lrm_is_migrating(const Lrm *lrm)
 {
     for (guint i = 0; i < lrm->workers->len; i++) {
         const Worker *worker = lrm->workers->pdata[i];
@@ -311,7 +311,7 @@ lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
                       && ha_world_online(world, master->node)
                       && ha_status_node(lrm->view, env->node) == HA_NODE_MAINTENANCE;
 
-    if (is_migrating(lrm)) {
+    if (lrm_is_migrating(lrm)) {
         lrm->evacuation_seen = now;
         lrm->migration_expected = now;
     } else if (any_may_still_migrate(lrm, env, world)

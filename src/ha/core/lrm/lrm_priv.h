@@ -47,6 +47,7 @@ struct Lrm {
     HaTime evacuation_seen;    /* while the host goes down: when a migration last ran */
     HaTime migration_expected; /* and when one was last running or still to come */
     bool stays;                /* said: others need its vote */
+    bool delays_stops;         /* logged: a migration delays the stops of the shutdown */
     bool stop_failed;
     bool left;
     int idle_rounds;
@@ -150,7 +151,8 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
 bool lrm_host_goes_down(const Lrm *lrm);
 /** lrm_abort_arrivals: a host that goes down aborts the migrations of HA VMs to it */
 void lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world);
-bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
+bool lrm_has_jobs(const Lrm *lrm);     /* a worker's task is running */
+bool lrm_is_migrating(const Lrm *lrm); /* one of them moves a VM away */
 /** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
 bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
