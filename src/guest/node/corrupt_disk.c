@@ -16,7 +16,14 @@ find_drive(uint32_t vmid, const char *known)
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
     char *drive = NULL;
 
-    return corrupt_find_drive(qmp, &drive, NULL) ? drive : g_strdup(known);
+    if (!corrupt_find_drive(qmp, &drive, NULL)) {
+        return g_strdup(known);
+    }
+    /* Not without @known: QEMU logs the mark before it gives the disk up. */
+    if (known != NULL && drive == NULL) {
+        corrupt_forget(vmid);
+    }
+    return drive;
 }
 
 JsonObject *

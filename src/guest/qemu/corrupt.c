@@ -1,5 +1,7 @@
 #include "guest/qemu/corrupt.h"
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 #include "base/property_string.h"
 #include "guest/qemu/process.h"
 #include "sys/file.h"
@@ -7,20 +9,44 @@
 
 #define IMAGE_NODE "format-" /* and the drive, with a suffix such as "-1a2b" after a move */
 #define PROBE_BITMAP "corruption-probe"
+#define OUTPUT_FILE Q_GUEST_RUN_DIR "/%u.log"
 
 enum { OUTPUT_BYTES_MAX = 1 << 20, PROBE_GRANULARITY = 1 << 30 };
+
+static const char mark[] = "Marking image as corrupt";
 
 /* QEMU's output lasts longer than its event, which a restarted daemon has missed. */
 bool
 corrupt_is_logged(uint32_t vmid)
 {
-    static const char mark[] = "Marking image as corrupt";
-    g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
+    g_autofree char *path = g_strdup_printf(OUTPUT_FILE, vmid);
     size_t length = 0;
     g_autofree char *output = q_file_read(path, OUTPUT_BYTES_MAX, &length, NULL);
 
     return output == NULL ? g_file_test(path, G_FILE_TEST_EXISTS)
                           : memmem(output, length, mark, strlen(mark)) != NULL;
+}
+
+/* A mark that begins in lower case stays readable, and no longer counts. */
+void
+corrupt_forget(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(OUTPUT_FILE, vmid);
+    size_t length = 0;
+    g_autofree char *output = q_file_read(path, OUTPUT_BYTES_MAX, &length, NULL);
+    int fd = output != NULL ? open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+    char *found;
+
+    if (fd < 0) {
+        return;
+    }
+    while ((found = memmem(output, length, mark, strlen(mark))) != NULL) {
+        *found = g_ascii_tolower(*found);
+        if (pwrite(fd, found, 1, found - output) != 1) {
+            break;
+        }
+    }
+    close(fd);
 }
 
 static JsonObject *

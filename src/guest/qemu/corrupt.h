@@ -4,8 +4,12 @@
 /* A QEMU that finds damage in the metadata of a qcow2 image marks the image as corrupt, and fails
  * each request to it from then on. QEMU crashes if it is asked to describe such a disk. */
 
-/** corrupt_is_logged: whether the VM's QEMU has ever done that. It does not ask QEMU. */
+/** corrupt_is_logged: whether the VM's QEMU has done that since corrupt_forget(). It does not ask
+ * QEMU. */
 bool corrupt_is_logged(uint32_t vmid);
+
+/** corrupt_forget: the corrupt disk has been detached */
+void corrupt_forget(uint32_t vmid);
 
 /** corrupt_find_drive: @drive: (out) (transfer full): "scsi0"; NULL if no such disk is attached.
  *  Returns: false if QEMU does not tell */
