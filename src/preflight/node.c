@@ -110,7 +110,7 @@ stop_for_failover(const Prediction *prediction, HaWorld *world, HaConfig *config
     for (guint i = 0; i < targets->len; i++) {
         HaCopy *copy = g_hash_table_lookup(config->copies, targets->pdata[i]);
 
-        if (ha_world_online(world, targets->pdata[i])
+        if (config->corruption == NULL && ha_world_online(world, targets->pdata[i])
             && preflight_replicates(prediction->replication_jobs, ha_sid_vmid(config->sid),
                                     config->node, targets->pdata[i])) {
             copy->current = true;
@@ -272,7 +272,9 @@ predict_failed_returns(const Prediction *prediction, const char *node)
 
     for (guint i = 0; configs[i] != NULL; i++) {
         uint32_t vmid = ha_sid_vmid(configs[i]->sid);
-        const char *obstacle = ha_obstacles_at(configs[i]->obstacles, node)->start;
+        const char *obstacle = configs[i]->corruption != NULL
+                                   ? configs[i]->corruption
+                                   : ha_obstacles_at(configs[i]->obstacles, node)->start;
         JsonObject *stop =
             obstacle != NULL ? consequence_find(prediction->consequences, "vm-stops", vmid) : NULL;
 

@@ -216,6 +216,34 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     config->no_uplink = end_names(fitness.no_uplink);
 }
 
+void
+ha_fitness_apply_corruption(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                            const char *drive)
+{
+    g_clear_pointer(&config->corruption, g_free);
+    config->corruption_is_local = false;
+    if (drive == NULL) {
+        return;
+    }
+    config->corruption = g_strdup_printf("QEMU has marked its disk %s as corrupt", drive);
+    if (needs == NULL) {
+        return;
+    }
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, nodes->pdata[0]);
+    for (guint i = 0; i < disks->len; i++) {
+        config->corruption_is_local |=
+            g_str_equal(g_array_index(disks, GuestLocalDisk, i).key, drive);
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *name = ((const GuestNode *)nodes->pdata[i])->name;
+        const HaObstacle *known = ha_obstacles_at(config->obstacles, name);
+
+        if (!g_str_equal(name, config->node) && known->start == NULL) {
+            ha_obstacles_add(&config->obstacles, name, NULL, config->corruption, known->warning);
+        }
+    }
+}
+
 /* ------------------------------------------------------------------ replicated VMs */
 
 /* (nullable): a storage of the VM's local disks that is lost on @node */

@@ -15,6 +15,11 @@
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);
 
+/** ha_fitness_apply_corruption: after that: fills corruption, which prevents each migration.
+ *  @needs: (nullable): for a VM without HA. @drive: (nullable): that QEMU has marked as corrupt */
+void ha_fitness_apply_corruption(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                                 const char *drive);
+
 /* What the cluster filesystem has on the replication of one VM. */
 typedef struct {
     const GPtrArray *job_nodes; /* (nullable) (element-type utf8): both ends of its jobs */

@@ -2,6 +2,7 @@
 #include "base/presence.h"
 #include "cfs/client/changes.h"
 #include "cfs/client/datacenter.h"
+#include "guest/node/steward.h"
 #include "ha/core/model/status.h"
 #include "ha/world/mirror_priv.h"
 #include "needs/node.h"
@@ -226,6 +227,7 @@ on_look(gpointer data)
             poll_status(mirror, STORAGE_STATUS_KEY);
             poll_status(mirror, GUEST_FACTS_KEY);
             poll_status(mirror, GUEST_FIREWALL_KEY);
+            poll_status(mirror, GUEST_HALTED_KEY);
         }
         pump(mirror);
     }
@@ -252,6 +254,7 @@ ha_mirror_catch_up(HaMirror *mirror)
         mirror_want(mirror, ASK_QUORUM, NULL);
         poll_status(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
         poll_status(mirror, GUEST_FIREWALL_KEY);
+        poll_status(mirror, GUEST_HALTED_KEY);
         poll_status(mirror, HA_COPIES_KEY);
         poll_status(mirror, PRESENCE_STATUS_KEY);
         poll_status(mirror, NODE_CONDITIONS_KEY);

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/presence.h"
+#include "guest/node/steward.h"
 #include "ha/core/model/status.h"
 #include "ha/world/mirror_priv.h"
 #include "needs/node.h"
@@ -187,19 +188,36 @@ take_members(HaMirror *mirror, JsonObject *ok)
         g_clear_pointer(&mirror->members, json_object_unref);
         mirror->members = json_object_ref(ok);
         note_change(mirror, HA_MIRROR_MEMBERS);
+        /* A node that shuts down leaves as soon as its targets have published its last writes. */
+        mirror_want_of_all(mirror, HA_COPIES_KEY);
     }
+}
+
+/* (transfer full) (nullable): the member "corrupt" of @text, unless that is empty */
+static char *
+corrupt_disks_text(const char *text)
+{
+    g_autoptr(JsonObject) halted = q_json_parse_object(text, -1, NULL);
+    JsonObject *drives = q_json_object(halted, "corrupt");
+
+    return drives != NULL && json_object_get_size(drives) > 0
+               ? q_json_object_text(drives, Q_JSON_COMPACT)
+               : NULL;
 }
 
 static void
 take_figures(HaMirror *mirror, const char *name, JsonObject *ok)
 {
     const char *text = ok != NULL ? q_json_string(ok, "text", "") : NULL;
-    g_autofree char *lost = NULL;
+    g_autofree char *part = NULL;
 
     /* Of storages only which are lost: their free space is no news. */
     if (text != NULL && g_str_has_suffix(name, " " STORAGE_STATUS_KEY)) {
-        lost = storage_states_lost(text, q_clock_wall_s());
-        text = lost;
+        part = storage_states_lost(text, q_clock_wall_s());
+        text = part;
+    } else if (text != NULL && g_str_has_suffix(name, " " GUEST_HALTED_KEY)) {
+        part = corrupt_disks_text(text);
+        text = part;
     }
     if (text == NULL) {
         if (g_hash_table_remove(mirror->figures, name)) {

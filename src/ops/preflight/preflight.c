@@ -225,13 +225,17 @@ any_disk_has_other_user(CfsClient *cfs, StorageSet *set, JsonArray *consequences
 /* @targets: name -> GuestNode, as far as they have been read. Returns: (transfer full) (nullable)
  */
 static char *
-why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObject *migration,
-                 bool checks_users)
+why_no_migration(CfsClient *cfs, StorageSet *set, const HaWorld *world, GHashTable *targets,
+                 JsonObject *migration, bool checks_users)
 {
     uint32_t vmid = (uint32_t)q_json_int(migration, "vmid", 0);
     const char *target = q_json_string(migration, "target", NULL);
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    const HaConfig *config = ha_world_config(world, sid);
     GuestReplica replica;
 
+    if (config != NULL && config->corruption != NULL)
+        return g_strdup(config->corruption);
     if (target != NULL && !g_hash_table_contains(targets, target))
         g_hash_table_insert(targets, g_strdup(target), guest_node_read(cfs, set, target, true));
     if (target != NULL && guest_node_replica(g_hash_table_lookup(targets, target), vmid, &replica)
@@ -245,7 +249,7 @@ why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObjec
 
 /* Adds what HA finds only when it tries. */
 static void
-refine_migrations(CfsClient *cfs, JsonArray *consequences)
+refine_migrations(CfsClient *cfs, const HaWorld *world, JsonArray *consequences)
 {
     g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
     g_autoptr(GHashTable) targets =
@@ -254,8 +258,9 @@ refine_migrations(CfsClient *cfs, JsonArray *consequences)
 
     for (guint i = 0; set != NULL && i < json_array_get_length(consequences); i++) {
         JsonObject *one = json_array_get_object_element(consequences, i);
-        g_autofree char *why =
-            is_migration(one) ? why_no_migration(cfs, set, targets, one, checks_users) : NULL;
+        g_autofree char *why = is_migration(one)
+                                   ? why_no_migration(cfs, set, world, targets, one, checks_users)
+                                   : NULL;
 
         if (why != NULL) {
             json_object_set_string_member(one, "kind", "vm-cannot-migrate");
@@ -365,7 +370,7 @@ run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences,
     predict_stale_facts(&prediction);
     bool is_known = predict_action(ops, request, &prediction, error);
     predict_unready_targets(&prediction);
-    refine_migrations(ops->cfs, consequences);
+    refine_migrations(ops->cfs, world, consequences);
     return is_known;
 }
 

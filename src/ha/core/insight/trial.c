@@ -313,6 +313,8 @@ ha_trial_start_obstacle(const HaTrial *trial, const HaService *service)
         return g_strdup(HA_STORAGE_LOST_TEXT);
     if (ha_config_lacks(config, service->node) != NULL)
         return g_strdup(ha_config_lacks(config, service->node));
+    if (config->corruption != NULL && !config->corruption_is_local)
+        return g_strdup(config->corruption);
     if (config->pending_error != NULL && g_hash_table_contains(trial->recovered, service->sid))
         return g_strdup_printf("its pending changes are invalid: %s", config->pending_error);
     return ha_config_is_locked(config) ? g_strdup_printf("it has the lock '%s'", config->lock)

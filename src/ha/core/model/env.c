@@ -111,6 +111,7 @@ ha_config_free(HaConfig *config)
     g_strfreev(config->no_uplink);
     g_clear_pointer(&config->obstacles, g_hash_table_unref);
     g_free(config->local_disks);
+    g_free(config->corruption);
     g_free(config->pending_error);
     g_free(config->left_to_hook);
     g_strfreev(config->exclusive);
@@ -181,6 +182,7 @@ ha_config_copy(const HaConfig *config)
     copy->obstacles = ha_obstacles_copy(config->obstacles);
     copy->local_disks = g_strdup(config->local_disks);
     copy->left_to_hook = g_strdup(config->left_to_hook);
+    copy->corruption = g_strdup(config->corruption);
     copy->pending_error = g_strdup(config->pending_error);
     copy->exclusive = g_strdupv(config->exclusive);
     copy->copies = ha_copies_copy(config->copies);

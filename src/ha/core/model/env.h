@@ -116,9 +116,11 @@ typedef struct {
     HaDisks disks;
     char *left_to_hook; /* what its node lacks, but its pre-start hook may create; or NULL */
 
-    /* For predictions only; both are nullable. */
-    char *pending_error; /* why no node can start it with its pending changes */
-    char **exclusive;    /* host resources that VMs cannot share: "PCI mapping 'gpu'" */
+    /* For predictions only; the pointers are nullable. */
+    char *corruption;         /* "QEMU has marked its disk scsi0 as corrupt", while it runs */
+    bool corruption_is_local; /* that disk is not on shared storage, so a replica is intact */
+    char *pending_error;      /* why no node can start it with its pending changes */
+    char **exclusive;         /* host resources that VMs cannot share: "PCI mapping 'gpu'" */
 } HaConfig;
 bool ha_config_is_locked(const HaConfig *config); /* by another lock than that of hibernation */
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */

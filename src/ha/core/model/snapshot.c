@@ -176,6 +176,8 @@ write_config(const HaConfig *config)
     put_obstacles(out, config->obstacles);
     ha_put_string(out, "local_disks", config->local_disks);
     ha_put_string(out, "left_to_hook", config->left_to_hook);
+    ha_put_string(out, "corruption", config->corruption);
+    ha_put_int(out, "corruption_is_local", config->corruption_is_local, 0);
     ha_put_string(out, "pending_error", config->pending_error);
     put_names(out, "exclusive", config->exclusive);
     ha_put_int(out, "order", config->order, 0);
@@ -536,6 +538,8 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
     config->local_disks = get_string(row, "local_disks");
     config->left_to_hook = get_string(row, "left_to_hook");
+    config->corruption = get_string(row, "corruption");
+    config->corruption_is_local = q_json_bool(row, "corruption_is_local", false);
     config->pending_error = get_string(row, "pending_error");
     config->exclusive = read_names(q_json_array(row, "exclusive"));
     config->order = (int)q_json_int(row, "order", 0);
