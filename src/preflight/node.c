@@ -1,6 +1,7 @@
 #include "preflight/node.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "ha/core/model/shutdown_mode.h"
 #include "ha/core/model/snapshot.h"
 #include "preflight/jobs.h"
 #include "preflight/protection.h"
@@ -119,10 +120,29 @@ stop_for_failover(const Prediction *prediction, HaWorld *world, HaConfig *config
     }
 }
 
+static void
+predict_departure(const Prediction *prediction, const HaConfig *config, const char *node,
+                  bool evacuates)
+{
+    uint32_t vmid = ha_sid_vmid(config->sid);
+
+    if (evacuates) {
+        consequence_add(prediction->consequences, "vm-migrates", vmid, "node", node, "target",
+                        config->node, NULL);
+        return;
+    }
+    g_autofree char *why =
+        g_strdup_printf("the shutdown waits at most %d s for its migration to %s",
+                        HA_SHUTDOWN_MIGRATION_S, config->node);
+    consequence_add(prediction->consequences, "vm-stops", vmid, "cause", "migration", "reason", why,
+                    NULL);
+}
+
 /* @frozen_by: (nullable): the shutdown policy, if it makes the HA VMs wait for the node.
  * Returns: (transfer container): the sids of the VMs that HA will try to start elsewhere */
 static GPtrArray *
-stop_vms(const Prediction *prediction, HaWorld *world, const char *node, const char *frozen_by)
+stop_vms(const Prediction *prediction, HaWorld *world, const char *node, bool evacuates,
+         const char *frozen_by)
 {
     g_autofree HaConfig **configs = q_sorted_values(world->configs);
     GPtrArray *failing_over = g_ptr_array_new();
@@ -137,8 +157,7 @@ stop_vms(const Prediction *prediction, HaWorld *world, const char *node, const c
             continue;
         if (g_strcmp0(config->node, node) != 0) {
             if (strcmp(runs_on, node) == 0)
-                consequence_add(list, "vm-migrates", vmid, "node", node, "target", config->node,
-                                NULL);
+                predict_departure(prediction, config, node, evacuates);
         } else if (prediction_service(world, config->sid) == NULL) {
             bool is_ha = !config->unmanaged && config->state != HA_REQUEST_IGNORED;
 
@@ -339,7 +358,7 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
     if (migrates)
         begin_maintenance(after, node);
     g_autoptr(GPtrArray) failing_over =
-        stop_vms(prediction, ha_trial_world(after), node, freezes ? policy : NULL);
+        stop_vms(prediction, ha_trial_world(after), node, migrates, freezes ? policy : NULL);
     predict_failovers(prediction, after, failing_over, node);
     predict_partner_moves(prediction, before, after, node);
     predict_failed_returns(prediction, node);

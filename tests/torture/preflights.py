@@ -76,6 +76,8 @@ def is_as_predicted(preflight, process, fate):
         may_differ = preflight.is_dynamic or row.get("cause") == "not-ha" or "target" not in row
         return (fate.what == ("migrated" if row["kind"] == "vm-migrates" else "stopped")
                 and fate.node not in (None, process["node"]) and (may_differ or fate.node == row["target"]))
+    if rows.get("vm-stops", {}).get("cause") == "migration":  # it may end in time
+        return fate.what != "kept running"
     if rows.keys() & STOPS:
         return fate.what == "stopped" and (fate.node in (None, process["node"]) or fate.down_s > WAITS_S)
     return fate.what == "kept running"

@@ -103,6 +103,13 @@ lrm_queue_services(Lrm *lrm, HaEnv *env, const HaWorld *world)
     }
 }
 
+static void
+queue_stop(Lrm *lrm, HaService *service)
+{
+    service->timeout_s = -1;
+    lrm_queue(lrm, service, NULL, HA_STATE_REQUEST_STOP);
+}
+
 void
 lrm_queue_stops(Lrm *lrm, HaEnv *env)
 {
@@ -111,10 +118,8 @@ lrm_queue_stops(Lrm *lrm, HaEnv *env)
     g_autoptr(GPtrArray) sids = q_sorted_keys(lrm->view->services);
     for (guint i = 0; i < sids->len; i++) {
         HaService *service = ha_status_service(lrm->view, sids->pdata[i]);
-        if (g_strcmp0(service->node, env->node) == 0) {
-            service->timeout_s = -1;
-            lrm_queue(lrm, service, NULL, HA_STATE_REQUEST_STOP);
-        }
+        if (g_strcmp0(service->node, env->node) == 0)
+            queue_stop(lrm, service);
     }
 }
 
@@ -173,7 +178,12 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
             has_result = lrm->dirty = true;
         }
     }
+    HaService *stays = rc != HA_RC_OK && lrm_migration_delays_shutdown(lrm, worker)
+                           ? ha_status_service(lrm->view, worker->sid)
+                           : NULL;
     g_ptr_array_remove(lrm->workers, worker);
+    if (stays != NULL)
+        queue_stop(lrm, stays);
     return has_result;
 }
 
@@ -442,22 +452,6 @@ holds_slot(HaEnv *env, const Worker *worker)
            || ha_elapsed_ms(worker->begun, env->now(env)) < LRM_QUICK_JOB_MS;
 }
 
-/* A1: the host stays up until its migrations have ended, and HA recovers its VMs only after that.
- * So they keep running until then. */
-static bool
-stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker)
-{
-    if (worker->uid != NULL || worker->reset || !lrm_is_migrating(lrm))
-        return false;
-    if (!lrm->delays_stops)
-        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT,
-                                  "the shutdown waits for a migration: the other VMs keep running "
-                                  "until it has ended",
-                                  HA_F_END));
-    lrm->delays_stops = true;
-    return true;
-}
-
 bool
 lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
@@ -470,16 +464,18 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
         if (worker->job_id != 0) {
             lrm->under_way[worker->queue] += holds_slot(env, worker);
             lrm_abort_unwanted_start(lrm, env, world, worker);
+            lrm_cancel_late_migration(lrm, env, world, worker);
         } else if (is_void(lrm, worker)) {
             g_ptr_array_remove_index(lrm->workers, i);
-        } else if (!stop_awaits_migration(lrm, env, worker)) {
+        } else if (!lrm_stop_awaits_migration(lrm, env, worker)) {
             g_ptr_array_add(waiting, worker);
         }
     }
     g_ptr_array_sort(waiting, compare_waiting);
     for (guint i = 0; i < waiting->len; i++) {
         Worker *worker = waiting->pdata[i];
-        int rc = execute(lrm, env, world, worker);
+        int rc = lrm_migration_is_late(lrm, env, worker) ? HA_RC_ERROR
+                                                         : execute(lrm, env, world, worker);
         if (rc == NOT_YET)
             worker->waited += lrm->counts;
         else if (rc != BEGUN)

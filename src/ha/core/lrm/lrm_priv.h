@@ -32,6 +32,7 @@ typedef struct {
     LrmQueue queue;  /* of that job */
     HaTime begun;    /* when that job was submitted */
     bool aborted;    /* that job; its failure is no attempt */
+    bool cancelled;  /* its migration, for the shutdown of this node */
     bool held;       /* the host has refused its last job for now */
 } Worker;
 
@@ -151,8 +152,14 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
 bool lrm_host_goes_down(const Lrm *lrm);
 /** lrm_abort_arrivals: a host that goes down aborts the migrations of HA VMs to it */
 void lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world);
-bool lrm_has_jobs(const Lrm *lrm);     /* a worker's task is running */
-bool lrm_is_migrating(const Lrm *lrm); /* one of them moves a VM away */
+bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
+/** lrm_migration_delays_shutdown: @worker moves a VM off a host that goes down without an
+ * evacuation */
+bool lrm_migration_delays_shutdown(const Lrm *lrm, const Worker *worker);
+bool lrm_migration_is_late(const Lrm *lrm, HaEnv *env,
+                           const Worker *worker); /* and its time is up */
+void lrm_cancel_late_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);
+bool lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker);
 /** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
 bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
