@@ -24,7 +24,7 @@ static const Kind kinds[] = {
     { "unknown",            "warning", "The consequences of this action are not fully known", true },
     { "rule-ignored",       "warning", "HA will ignore the rule '{rule}'" },
     { "vm-stays-off",       "warning", "VM {vmid} will be shut down, and will not start with {node}: it has neither HA nor 'onboot'" },
-    { "vm-stops",           "warning", "VM {vmid} will be shut down[ until {node} is back]" },
+    { "vm-stops",           "warning", "VM {vmid} will be shut down[ until {node} is back][, unless it migrates to {target} in time]" },
     { "vm-restarts",        "warning", "VM {vmid} will be shut down, and will start on another node[, {target}]" },
     { "vm-stays",           "warning", "VM {vmid} will stay on {node}" },
     { "vm-leaves-ha",       "warning", "VM {vmid} will not be protected by HA any more" },

@@ -131,11 +131,10 @@ predict_departure(const Prediction *prediction, const HaConfig *config, const ch
                         config->node, NULL);
         return;
     }
-    g_autofree char *why =
-        g_strdup_printf("the shutdown waits at most %d s for its migration to %s",
-                        HA_SHUTDOWN_MIGRATION_S, config->node);
-    consequence_add(prediction->consequences, "vm-stops", vmid, "cause", "migration", "reason", why,
-                    NULL);
+    g_autofree char *why = g_strdup_printf("the shutdown waits at most %d s for its migration",
+                                           HA_SHUTDOWN_MIGRATION_S);
+    consequence_add(prediction->consequences, "vm-stops", vmid, "target", config->node, "cause",
+                    "migration", "reason", why, NULL);
 }
 
 /* @frozen_by: (nullable): the shutdown policy, if it makes the HA VMs wait for the node.

@@ -175,6 +175,12 @@ test_partner_follows(void)
         g_strdup("resource-affinity: pair\n\tresources vm:100,vm:101\n\taffinity positive\n\n"
                  "node-affinity: home\n\tresources vm:100\n\tnodes node3\n\n");
     predict_node_down(&f.prediction, "node1", false);
+    check(&f,
+          "VM 100 will be shut down, unless it migrates to node3 in time: the shutdown waits at "
+          "most 30 s for its migration\nVM 101 will migrate from node2 to node3\n");
+
+    set_policy(&f, "migrate"); /* waits for all migrations */
+    predict_node_down(&f.prediction, "node1", false);
     check(&f, "VM 100 will migrate from node1 to node3\nVM 101 will migrate from node2 to node3\n");
 }
 
