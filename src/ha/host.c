@@ -287,6 +287,12 @@ env_abort_job(HaEnv *env, uint64_t id)
     ha_jobs_abort(((HaHost *)env)->jobs, id);
 }
 
+static bool
+env_adopt_move(HaEnv *env, const char *sid, uint64_t id)
+{
+    return ha_jobs_adopt_move(((HaHost *)env)->jobs, sid, id);
+}
+
 static void
 env_emit(HaEnv *env, const HaEvent *event)
 {
@@ -399,6 +405,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
         .commit = ha_host_commit,
         .submit = env_submit,
         .abort_job = env_abort_job,
+        .adopt_move = env_adopt_move,
         .power = local ? NULL : ha_host_power,
         .emit = env_emit,
         .forget_poweroff = env_forget_poweroff,

@@ -22,6 +22,7 @@ typedef struct {
     bool live;
     HaGeneration generation, leaves;
     char *upid; /* NULL: not known yet, or no task */
+    bool interrupted;
 } Running;
 
 static void
@@ -57,7 +58,7 @@ finish(Running *running, int rc, const char *why)
     HaJobs *jobs = running->jobs;
     uint64_t id = running->id;
 
-    if (running->kind == HA_JOB_MOVE && rc == HA_RC_OK) {
+    if (running->kind == HA_JOB_MOVE && running->target != NULL && rc == HA_RC_OK) {
         jobs->events.emit(ha_event_new(HA_EVENT_MOVE_END, HA_F_SID, running->sid, HA_F_ACTION,
                                        action_name(running), HA_F_TO, running->target, HA_F_END),
                           jobs->data);
@@ -240,15 +241,40 @@ void
 ha_jobs_abort(HaJobs *jobs, uint64_t id)
 {
     for (guint i = 0; i < jobs->running->len; i++) {
-        const Running *running = jobs->running->pdata[i];
+        Running *running = jobs->running->pdata[i];
 
-        if (running->id == id && running->upid != NULL) {
+        if (running->id != id || running->upid == NULL) {
+            continue;
+        }
+        /* A migration may have been committed just now, and then needs its task until it ends. */
+        if (running->kind == HA_JOB_MOVE && !running->interrupted) {
+            g_autoptr(Upid) upid = upid_parse(running->upid, NULL);
+
+            running->interrupted = true;
+            if (upid != NULL) {
+                task_interrupt(upid);
+            }
+        } else {
             g_autoptr(GTask) task = g_task_new(NULL, NULL, NULL, NULL);
 
             g_task_set_task_data(task, g_strdup(running->upid), g_free);
             g_task_run_in_thread(task, abort_in_thread);
         }
     }
+}
+
+bool
+ha_jobs_adopt_move(HaJobs *jobs, const char *sid, uint64_t id)
+{
+    for (guint i = 0; i < jobs->running->len; i++) {
+        Running *running = jobs->running->pdata[i];
+
+        if (running->kind == HA_JOB_MOVE && strcmp(running->sid, sid) == 0) {
+            running->id = id;
+            return true;
+        }
+    }
+    return false;
 }
 
 void
@@ -279,7 +305,8 @@ ha_jobs_adopt(HaJobs *jobs)
 
         if (entry->running && g_strv_contains(types, entry->upid->type)) {
             g_autofree char *sid = g_strdup_printf("vm:%s", entry->upid->id);
-            Running *running = add_running(jobs, 0, HA_JOB_START, sid);
+            bool moves = strcmp(entry->upid->type, actions->move.task_type) == 0;
+            Running *running = add_running(jobs, 0, moves ? HA_JOB_MOVE : HA_JOB_START, sid);
             running->upid = g_strdup(entry->text);
             task_watch(entry->text, on_task_ended, running);
         }

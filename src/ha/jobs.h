@@ -39,5 +39,8 @@ HaOutcome ha_jobs_submit(HaJobs *jobs, const HaJob *job, const HaConfig *config,
 /** ha_jobs_abort: as HaEnv's abort_job */
 void ha_jobs_abort(HaJobs *jobs, uint64_t id);
 
+/** ha_jobs_adopt_move: as HaEnv's adopt_move */
+bool ha_jobs_adopt_move(HaJobs *jobs, const char *sid, uint64_t id);
+
 /** ha_jobs_busy: adds the sids under way to the set @busy. */
 void ha_jobs_busy(const HaJobs *jobs, GHashTable *busy);

@@ -397,14 +397,28 @@ task_status(const Upid *upid)
     return task_log_conclude(text);
 }
 
+/* The worker leads a session, hence its group; a group of the same number is its own. */
+static pid_t
+group_of(const Upid *upid)
+{
+    return getpgid(upid->pid) == upid->pid ? -upid->pid : upid->pid;
+}
+
+void
+task_interrupt(const Upid *upid)
+{
+    if (task_running(upid)) {
+        kill(group_of(upid), SIGTERM);
+    }
+}
+
 bool
 task_stop(const Upid *upid, GError **error)
 {
     if (!task_running(upid)) {
         return true;
     }
-    /* The worker leads a session, hence its group; a group of the same number is its own. */
-    pid_t group = getpgid(upid->pid) == upid->pid ? -upid->pid : upid->pid;
+    pid_t group = group_of(upid);
     kill(group, SIGTERM);
     if (wait_gone(upid, STOP_WAIT_MS)) {
         return true;

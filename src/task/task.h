@@ -54,6 +54,9 @@ bool task_running(const Upid *upid); /* that pid with those ticks lives on this 
  * result"). */
 char *task_status(const Upid *upid);
 
+/** task_interrupt: SIGTERM to its process group; does not wait. */
+void task_interrupt(const Upid *upid);
+
 /** task_stop: SIGTERM to its process group, 5 s, SIGKILL; waits for the end. */
 bool task_stop(const Upid *upid, GError **error);
 

@@ -76,7 +76,7 @@ more_lab_tests = [
   'streams', 'migrate-throttle', 'migrate-catch-up', 'migrate-pause',
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal', 'key-rotation',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'forced-recovery-sync', 'start-waits', 'replica-locks', 'replica-edits',
-  'corrupt-disk', 'corrupt-disk-shared', 'migrate-unconfirmed', 'shutdown-overlap',
+  'corrupt-disk', 'corrupt-disk-shared', 'migrate-unconfirmed', 'shutdown-overlap', 'shutdown-migrations',
   'join-during-requests', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
   'discards-during-copy', 'replication-discards', 'replication-durability', 'replication-zfs-replay',

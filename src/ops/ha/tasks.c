@@ -94,6 +94,16 @@ is_online(CfsClient *cfs, const char *node, GError **error)
                || q_set_error(error, Q_ERROR_CONFLICT, "node '%s' is offline", node));
 }
 
+static bool
+host_goes_down(CfsClient *cfs, const char *node)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", node);
+    g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
+    g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
+
+    return status != NULL && status->host_goes_down;
+}
+
 /* The handing over: one update, and only while nothing of the guest runs and this node's lease is
  * what it was. A guest that was recovered and not started yet still has the record of its lost
  * node, proven dead; it may move on like one without.
@@ -157,6 +167,9 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
         if (!shut_down_or_kill(ops, guest, error)) {
             return false;
         }
+        if (host_goes_down(guest->cfs, target)) {
+            return q_set_error(error, Q_ERROR_CONFLICT, "node '%s' is shutting down", target);
+        }
     }
     return move_stopped(ops, guest, &options, error);
 }
@@ -176,10 +189,7 @@ cancel_backup(Ops *ops, const GuestCall *guest)
 static void
 cancel_copy_for_shutdown(Ops *ops, const GuestCall *guest)
 {
-    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", ops->node);
-    g_autofree char *text = cfs_read(guest->cfs, path, NULL, NULL, NULL);
-    g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
-    const char *copy = status != NULL && status->host_goes_down
+    const char *copy = host_goes_down(guest->cfs, ops->node)
                            ? copies_cancel(guest->vmid, COPY_BLOCKS_MIGRATION)
                            : NULL;
 

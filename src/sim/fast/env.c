@@ -513,6 +513,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
         .commit = env_commit,
         .submit = guest_submit,
         .abort_job = guest_abort_job,
+        .adopt_move = guest_adopt_move,
         .power = host->fast->has_power ? power_run : NULL,
         .emit = env_emit,
         .forget_poweroff = guest_forget_poweroff,

@@ -643,6 +643,7 @@ void end_times(Fast *fast, Host *host, const FaultPlan *plan);
 /* guest.c */
 HaOutcome guest_submit(HaEnv *env, const HaJob *job, int *rc);
 void guest_abort_job(HaEnv *env, uint64_t id);
+bool guest_adopt_move(HaEnv *env, const char *sid, uint64_t id);
 void guest_start_by_hand(Host *host, const char *sid);
 void guest_task_answer(Op *op, int outcome);
 void guest_die(Qemu *qemu, bool cleanly);

@@ -504,6 +504,21 @@ guest_abort_job(HaEnv *env, uint64_t id)
     }
 }
 
+bool
+guest_adopt_move(HaEnv *env, const char *sid, uint64_t id)
+{
+    const GPtrArray *tasks = ((Seat *)env)->host->tasks;
+
+    for (guint i = 0; i < tasks->len; i++) {
+        Task *task = tasks->pdata[i];
+        if (task->kind == HA_JOB_MOVE && task->id != 0 && g_str_equal(task->sid, sid)) {
+            task->id = id;
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 guest_measure(Host *host)
 {

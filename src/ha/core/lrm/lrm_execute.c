@@ -368,6 +368,9 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
 {
     if (g_strcmp0(config->node, worker->target) == 0)
         return HA_RC_OK;
+    if (lrm_migration_is_late(lrm, env, worker)
+        || lrm_starts_instead(lrm, env, world, worker, config))
+        return HA_RC_ERROR;
     /* Gone since that was decided: there it would stay down until its node is back. */
     if (!ha_world_online(world, worker->target))
         return job_result(env, worker, HA_RC_ERROR);
@@ -387,9 +390,10 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
 {
     const HaConfig *config = ha_world_config(world, worker->sid);
 
-    if (g_hash_table_contains(world->local->busy, worker->sid)
-        || lrm_is_suspended(lrm, worker->sid))
+    if (lrm_is_suspended(lrm, worker->sid))
         return NOT_YET;
+    if (g_hash_table_contains(world->local->busy, worker->sid))
+        return lrm_adopt_migration(lrm, env, worker) ? BEGUN : NOT_YET;
     if (config == NULL || config->node == NULL)
         return HA_RC_UNKNOWN_SERVICE;
     if (worker->command == HA_STATE_ERROR) {
@@ -464,7 +468,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
         if (worker->job_id != 0) {
             lrm->under_way[worker->queue] += holds_slot(env, worker);
             lrm_abort_unwanted_start(lrm, env, world, worker);
-            lrm_cancel_late_migration(lrm, env, world, worker);
+            lrm_cancel_migration(lrm, env, world, worker);
         } else if (is_void(lrm, worker)) {
             g_ptr_array_remove_index(lrm->workers, i);
         } else if (!lrm_stop_awaits_migration(lrm, env, worker)) {
@@ -474,8 +478,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_ptr_array_sort(waiting, compare_waiting);
     for (guint i = 0; i < waiting->len; i++) {
         Worker *worker = waiting->pdata[i];
-        int rc = lrm_migration_is_late(lrm, env, worker) ? HA_RC_ERROR
-                                                         : execute(lrm, env, world, worker);
+        int rc = execute(lrm, env, world, worker);
         if (rc == NOT_YET)
             worker->waited += lrm->counts;
         else if (rc != BEGUN)
@@ -509,8 +512,10 @@ lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
             Worker *worker = lrm->workers->pdata[i];
             if (worker->job_id != id)
                 continue;
-            if (repeats_stop(worker, rc)) {
+            /* The target of an adopted task is not known: execute() checks where the VM is. */
+            if (repeats_stop(worker, rc) || (worker->adopted && rc == HA_RC_OK)) {
                 worker->job_id = 0;
+                worker->adopted = false;
             } else if (worker->aborted && rc != HA_RC_OK) {
                 g_ptr_array_remove_index(lrm->workers, i);
             } else {

@@ -288,18 +288,6 @@ any_may_still_migrate(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     return false;
 }
 
-static bool
-is_migrating(const Lrm *lrm)
-{
-    for (guint i = 0; i < lrm->workers->len; i++) {
-        const Worker *worker = lrm->workers->pdata[i];
-        if (worker->job_id != 0
-            && (worker->command == HA_STATE_MIGRATE || worker->command == HA_STATE_RELOCATE))
-            return true;
-    }
-    return false;
-}
-
 bool
 lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
@@ -311,7 +299,7 @@ lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
                       && ha_world_online(world, master->node)
                       && ha_status_node(lrm->view, env->node) == HA_NODE_MAINTENANCE;
 
-    if (is_migrating(lrm)) {
+    if (lrm_is_migrating(lrm)) {
         lrm->evacuation_seen = now;
         lrm->migration_expected = now;
     } else if (any_may_still_migrate(lrm, env, world)
@@ -322,64 +310,4 @@ lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (ha_elapsed_ms(lrm->told_to_leave, lrm->evacuation_seen) > 0)
         patience_ms += MEASURE_MS;
     return !lrm_has_jobs(lrm) && ha_elapsed_ms(lrm->migration_expected, now) >= patience_ms;
-}
-
-/* ------------------------------------------------------------------ migrations that have begun */
-
-/*
- * HA recovers a host's VMs only after it has left, so they keep running while a migration delays
- * that (A1). The delay is short, because the host may be running on a battery (A6).
- */
-
-static bool
-migrations_are_late(const Lrm *lrm, HaEnv *env)
-{
-    return ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= HA_SHUTDOWN_MIGRATION_S * 1000;
-}
-
-bool
-lrm_migration_delays_shutdown(const Lrm *lrm, const Worker *worker)
-{
-    return lrm_host_goes_down(lrm) && lrm->mode != HA_MODE_MAINTENANCE
-           && (worker->command == HA_STATE_MIGRATE || worker->command == HA_STATE_RELOCATE);
-}
-
-bool
-lrm_migration_is_late(const Lrm *lrm, HaEnv *env, const Worker *worker)
-{
-    return lrm_migration_delays_shutdown(lrm, worker) && migrations_are_late(lrm, env);
-}
-
-/* A migration that has been committed is left to finish. */
-void
-lrm_cancel_late_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
-{
-    enum { LAUNCH_MS = 2000 }; /* until the job has a task to cancel */
-
-    if (worker->cancelled || world->error != NULL || !lrm_migration_is_late(lrm, env, worker)
-        || ha_elapsed_ms(worker->begun, env->now(env)) < LAUNCH_MS)
-        return;
-    const HaConfig *config = ha_world_config(world, worker->sid);
-    if (config == NULL || g_strcmp0(config->node, env->node) != 0)
-        return;
-    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
-                              "cancelling its migration: this node is shutting down", HA_F_END));
-    worker->cancelled = true;
-    env->abort_job(env, worker->job_id);
-}
-
-bool
-lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker)
-{
-    if (worker->uid != NULL || worker->reset || !is_migrating(lrm) || migrations_are_late(lrm, env))
-        return false;
-    if (!lrm->delays_stops) {
-        g_autofree char *text = g_strdup_printf(
-            "the shutdown waits up to %d s for a migration: the other VMs keep running meanwhile",
-            HA_SHUTDOWN_MIGRATION_S);
-
-        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
-    }
-    lrm->delays_stops = true;
-    return true;
 }

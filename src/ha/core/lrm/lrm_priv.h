@@ -32,8 +32,11 @@ typedef struct {
     LrmQueue queue;  /* of that job */
     HaTime begun;    /* when that job was submitted */
     bool aborted;    /* that job; its failure is no attempt */
-    bool cancelled;  /* its migration, for the shutdown of this node */
     bool held;       /* the host has refused its last job for now */
+
+    bool adopted; /* that job's task was started by an earlier LRM, or under an earlier lease */
+    int cancellations; /* of its migration */
+    HaTime cancelled;  /* when the last one was */
 } Worker;
 
 enum { LRM_QUICK_JOB_MS = 20 * 1000 }; /* a start or kill that takes longer may hang */
@@ -63,11 +66,12 @@ struct Lrm {
 
     GPtrArray *workers; /* Worker */
     int under_way[LRM_QUEUES];
-    GHashTable *attempts;     /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
-    GHashTable *failed_turns; /* sid -> int64_t *: when its last turn of attempts here failed */
-    GHashTable *failed_stops; /* sids whose last stop has failed (a set) */
-    GHashTable *killed;       /* sid -> HaTime *: since when it is known to be unkillable */
-    GHashTable *known_down;   /* sids whose end is counted already, or was our doing (a set) */
+    GHashTable *attempts;        /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
+    GHashTable *failed_turns;    /* sid -> int64_t *: when its last turn of attempts here failed */
+    GHashTable *failed_stops;    /* sids whose last stop has failed (a set) */
+    GHashTable *killed;          /* sid -> HaTime *: since when it is known to be unkillable */
+    GHashTable *live_migrations; /* sid -> char *: the uid of its last one that found it running */
+    GHashTable *known_down;      /* sids whose end is counted already, or was our doing (a set) */
     GHashTable *resets;     /* sid -> GArray of int64_t: when it was reset, within the last hour */
     GHashTable *up_since;   /* sid -> int64_t *: since when one that others wait for is up */
     HaLrmStatus *status;    /* results; state and mode are set when it is written */
@@ -153,13 +157,6 @@ bool lrm_host_goes_down(const Lrm *lrm);
 /** lrm_abort_arrivals: a host that goes down aborts the migrations of HA VMs to it */
 void lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
-/** lrm_migration_delays_shutdown: @worker moves a VM off a host that goes down without an
- * evacuation */
-bool lrm_migration_delays_shutdown(const Lrm *lrm, const Worker *worker);
-bool lrm_migration_is_late(const Lrm *lrm, HaEnv *env,
-                           const Worker *worker); /* and its time is up */
-void lrm_cancel_late_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);
-bool lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker);
 /** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
 bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
@@ -198,6 +195,24 @@ bool lrm_release(Lrm *lrm, HaEnv *env,
                  const HaWorld *world); /* true: lease and watchdog given up */
 void lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_gate_job_done(Lrm *lrm, uint64_t id); /* false: it is another job */
+
+/* lrm_migrations.c */
+bool lrm_is_migrating(const Lrm *lrm); /* a worker's task moves a VM away */
+/** lrm_adopt_migration: Returns: true: @worker has taken over a task that already moves its VM */
+bool lrm_adopt_migration(Lrm *lrm, HaEnv *env, Worker *worker);
+/** lrm_note_earlier_migrations: those in the first view; their VMs may have run before this boot */
+void lrm_note_earlier_migrations(Lrm *lrm);
+/** lrm_starts_instead: Returns: true: a live migration is to fail, so that its VM starts here */
+bool lrm_starts_instead(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
+                        const HaConfig *config);
+/** lrm_migration_delays_shutdown: @worker moves a VM off a host that goes down without an
+ * evacuation */
+bool lrm_migration_delays_shutdown(const Lrm *lrm, const Worker *worker);
+bool lrm_migration_is_late(const Lrm *lrm, HaEnv *env,
+                           const Worker *worker); /* and its time is up */
+/** lrm_cancel_migration: if it is late, or if its target goes down */
+void lrm_cancel_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);
+bool lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker);
 
 /* lrm_slow_starts.c */
 void lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);

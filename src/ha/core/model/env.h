@@ -469,7 +469,10 @@ struct HaEnv {
      * brings it. Says what it does by emit (move-begin, service-locked, …).
      */
     HaOutcome (*submit)(HaEnv *env, const HaJob *job, int *rc);
-    void (*abort_job)(HaEnv *env, uint64_t id); /* kills its task; lrm_job_done() follows */
+    /* Kills its task; lrm_job_done() follows. The first call for a move only asks it to end. */
+    void (*abort_job)(HaEnv *env, uint64_t id);
+    /* Makes the task that already moves @sid the job @id. Returns: false: there is none */
+    bool (*adopt_move)(HaEnv *env, const char *sid, uint64_t id);
 
     /*
      * Switches a node off; NULL: nothing here can. The first call for a (node, boot, manager)

@@ -51,6 +51,12 @@ env_abort_job(HaEnv *env, uint64_t id)
     ((Fixture *)env)->aborts++;
 }
 
+static bool
+env_adopt_move(HaEnv *env, const char *sid, uint64_t id)
+{
+    return true;
+}
+
 static void
 env_emit(HaEnv *env, const HaEvent *event)
 {
@@ -67,6 +73,7 @@ set_up(Fixture *f, gconstpointer data)
                       .now = env_now,
                       .submit = env_submit,
                       .abort_job = env_abort_job,
+                      .adopt_move = env_adopt_move,
                       .emit = env_emit };
     f->world->local = &f->local;
     f->world->boot = g_strdup("boot");
@@ -253,6 +260,94 @@ test_hanging_starts(Fixture *f, gconstpointer data)
     g_assert_cmpint(f->aborts, ==, 6);
 }
 
+static void
+request_move(Fixture *f, HaState state)
+{
+    HaService *service = ha_status_service(f->lrm->view, "vm:100");
+
+    service->state = state;
+    service->target = g_strdup("node2");
+}
+
+static void
+shut_down(Fixture *f)
+{
+    f->lrm->shutdown_requested = true;
+    f->lrm->shutdown = HA_SHUTDOWN_REBOOT;
+    f->lrm->told_to_leave = env_now(&f->env);
+}
+
+/* The second abort kills the task, which a committed post-copy still needs. */
+static void
+test_cancellation(void)
+{
+    for (int commits = 0; commits < 2; commits++) {
+        Fixture f;
+
+        set_up(&f, NULL);
+        request_move(&f, HA_STATE_MIGRATE);
+        g_hash_table_add(f.local.busy, (gpointer) "vm:100"); /* the task of an earlier LRM */
+        shut_down(&f);
+        work_until(&f, 29);
+        g_assert_cmpint(f.aborts, ==, 0);
+        work_until(&f, 31);
+        g_assert_cmpint(f.aborts, ==, 1);
+        if (commits) {
+            g_free(cluster_config(f.world, "vm:100")->node);
+            cluster_config(f.world, "vm:100")->node = g_strdup("node2");
+        }
+        work_until(&f, 60);
+        g_assert_cmpint(f.aborts, ==, commits ? 1 : 2);
+        g_assert_cmpint(f.moves, ==, 0);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
+test_relocation_stops_first(Fixture *f, gconstpointer data)
+{
+    request_move(f, HA_STATE_RELOCATE);
+    g_hash_table_add(f->local.running, g_strdup("vm:100"));
+    shut_down(f);
+    work_until(f, 50);
+    g_assert_cmpint(f->aborts, ==, 0);
+    g_hash_table_remove(f->local.running, "vm:100");
+    work_until(f, 51);
+    g_assert_cmpint(f->aborts, ==, 1);
+}
+
+static void
+test_migration_of_stopped_vm(void)
+{
+    static const struct {
+        bool predates_lrm, has_local_disks, should_run;
+        int moves;
+    } cases[] = {
+        { true, true, true, 0 },
+        { false, true, true, 1 }, /* it was already down when the user asked */
+        { true, false, true, 1 },
+        { true, true, false, 1 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        set_up(&f, NULL);
+        HaConfig *config = cluster_config(f.world, "vm:100");
+        request_move(&f, HA_STATE_MIGRATE);
+        if (cases[i].predates_lrm) {
+            lrm_note_earlier_migrations(f.lrm);
+        }
+        if (cases[i].has_local_disks) {
+            config->copies = g_hash_table_new(g_str_hash, g_str_equal);
+        }
+        config->state = cases[i].should_run ? HA_REQUEST_STARTED : HA_REQUEST_STOPPED;
+        g_assert_cmpint(work_until(&f, 5), ==, cases[i].moves > 0 ? -1 : 0);
+        g_assert_cmpint(f.moves, ==, cases[i].moves);
+        tear_down(&f, NULL);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -266,5 +361,9 @@ main(int argc, char **argv)
                test_recovery_passes_migrations, tear_down);
     g_test_add("/lrm-attempts/hanging-starts", Fixture, NULL, set_up, test_hanging_starts,
                tear_down);
+    g_test_add_func("/lrm-attempts/cancellation", test_cancellation);
+    g_test_add("/lrm-attempts/relocation-stops-first", Fixture, NULL, set_up,
+               test_relocation_stops_first, tear_down);
+    g_test_add_func("/lrm-attempts/migration-of-stopped-vm", test_migration_of_stopped_vm);
     return g_test_run();
 }

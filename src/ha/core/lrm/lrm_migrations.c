@@ -1,0 +1,164 @@
+#include "ha/core/lrm/lrm_priv.h"
+#include "ha/core/model/shutdown_mode.h"
+
+/* Migrations and relocations that are interrupted by a shutdown, a crash of the LRM or of the VM.
+ */
+
+static bool
+is_move(const Worker *worker)
+{
+    return worker->command == HA_STATE_MIGRATE || worker->command == HA_STATE_RELOCATE;
+}
+
+bool
+lrm_is_migrating(const Lrm *lrm)
+{
+    for (guint i = 0; i < lrm->workers->len; i++) {
+        const Worker *worker = lrm->workers->pdata[i];
+        if (worker->job_id != 0 && is_move(worker))
+            return true;
+    }
+    return false;
+}
+
+bool
+lrm_adopt_migration(Lrm *lrm, HaEnv *env, Worker *worker)
+{
+    if (!is_move(worker) || !env->adopt_move(env, worker->sid, lrm->jobs + 1))
+        return false;
+    worker->job_id = ++lrm->jobs;
+    worker->queue = LRM_QUEUE_SLOW;
+    worker->begun = env->now(env);
+    worker->adopted = true;
+    lrm->under_way[worker->queue]++;
+    return true;
+}
+
+/* ------------------------------------------------------------------ the VM has stopped meanwhile
+ */
+
+static void
+note_live(Lrm *lrm, const char *sid, const char *uid)
+{
+    g_hash_table_insert(lrm->live_migrations, g_strdup(sid), g_strdup(uid));
+}
+
+void
+lrm_note_earlier_migrations(Lrm *lrm)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, lrm->view->services); /* into a table: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        if (service->state == HA_STATE_MIGRATE)
+            note_live(lrm, service->sid, service->uid);
+    }
+}
+
+/* A1: the VM would be down for as long as its disks are copied. */
+bool
+lrm_starts_instead(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
+                   const HaConfig *config)
+{
+    if (worker->command != HA_STATE_MIGRATE)
+        return false;
+    if (g_hash_table_contains(world->local->running, worker->sid)) {
+        note_live(lrm, worker->sid, worker->uid);
+        return false;
+    }
+    if (g_strcmp0(g_hash_table_lookup(lrm->live_migrations, worker->sid), worker->uid) != 0
+        || config->copies == NULL || config->state != HA_REQUEST_STARTED
+        || config->disks.fault != NULL || !ha_config_fits(config, env->node))
+        return false;
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
+                              "cancelling its migration: it has stopped, and would be down while "
+                              "its disks are copied",
+                              HA_F_END));
+    return true;
+}
+
+/* ------------------------------------------------------------------ a host goes down */
+
+/*
+ * HA recovers a host's VMs only after it has left, so they keep running while a migration delays
+ * that (A1). The delay is short, because the host may be running on a battery (A6).
+ */
+
+static bool
+migrations_are_late(const Lrm *lrm, HaEnv *env)
+{
+    return ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= HA_SHUTDOWN_MIGRATION_S * 1000;
+}
+
+bool
+lrm_migration_delays_shutdown(const Lrm *lrm, const Worker *worker)
+{
+    return lrm_host_goes_down(lrm) && lrm->mode != HA_MODE_MAINTENANCE && is_move(worker);
+}
+
+bool
+lrm_migration_is_late(const Lrm *lrm, HaEnv *env, const Worker *worker)
+{
+    return lrm_migration_delays_shutdown(lrm, worker) && migrations_are_late(lrm, env);
+}
+
+/* A migration that has been committed is left to finish. So is the guest's shutdown at the start of
+ * a relocation: its timeout would begin again. */
+static bool
+can_cancel(HaEnv *env, const HaWorld *world, const Worker *worker)
+{
+    const HaConfig *config = world->error == NULL ? ha_world_config(world, worker->sid) : NULL;
+
+    return config != NULL && g_strcmp0(config->node, env->node) == 0
+           && (worker->command == HA_STATE_MIGRATE
+               || !g_hash_table_contains(world->local->running, worker->sid));
+}
+
+void
+lrm_cancel_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
+{
+    enum {
+        LAUNCH_MS = 2000, /* until the job has a task to cancel */
+        REPEAT_MS = 3000, /* until a commit that was already on its way is seen */
+    };
+
+    if (!is_move(worker) || worker->cancellations == 2 || !can_cancel(env, world, worker))
+        return;
+    if (worker->cancellations > 0) {
+        if (ha_elapsed_ms(worker->cancelled, env->now(env)) < REPEAT_MS)
+            return;
+    } else {
+        const char *why = lrm_migration_is_late(lrm, env, worker)
+                              ? "cancelling its migration: this node is shutting down"
+                          : worker->target != NULL && ha_world_host_goes_down(world, worker->target)
+                              ? "cancelling its migration: the target is shutting down"
+                              : NULL;
+
+        if (why == NULL || ha_elapsed_ms(worker->begun, env->now(env)) < LAUNCH_MS)
+            return;
+        ha_emit(env,
+                ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT, why, HA_F_END));
+    }
+    worker->cancellations++;
+    worker->cancelled = env->now(env);
+    env->abort_job(env, worker->job_id);
+}
+
+bool
+lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker)
+{
+    if (worker->uid != NULL || worker->reset || !lrm_is_migrating(lrm)
+        || migrations_are_late(lrm, env))
+        return false;
+    if (!lrm->delays_stops) {
+        g_autofree char *text = g_strdup_printf(
+            "the shutdown waits up to %d s for a migration: the other VMs keep running meanwhile",
+            HA_SHUTDOWN_MIGRATION_S);
+
+        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
+    }
+    lrm->delays_stops = true;
+    return true;
+}
