@@ -64,6 +64,9 @@ for policy in conditional migrate; do
     returns node1 node2 node3 && within 60 all_run && within 60 ha_has_started node1 100 101
     ok "$policy: the VMs start instead of waiting for their disks to be copied" || exit
 done
+
+on node1 ha-manager relocate vm:100 node3 > /dev/null && within 120 is_locked node1 100 && lab power off node3 &&
+    within 30 all_run; ok "a VM restarts when the target of its relocation loses power"
 for vmid in 100 101; do
     has 44; ok "VM $vmid has lost no write"
 done

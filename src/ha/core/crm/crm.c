@@ -316,8 +316,9 @@ services_equal(const HaService *a, const HaService *b)
     guint failed_b = b->failed_nodes != NULL ? b->failed_nodes->len : 0;
 
     if (a->state != b->state || a->timeout_s != b->timeout_s || a->running != b->running
-        || a->awaited != b->awaited || a->unanswered != b->unanswered
-        || a->stop_failed != b->stop_failed || a->guarded != b->guarded || a->loss != b->loss
+        || a->was_running != b->was_running || a->awaited != b->awaited
+        || a->unanswered != b->unanswered || a->stop_failed != b->stop_failed
+        || a->guarded != b->guarded || a->loss != b->loss
         || a->command_timeout_s != b->command_timeout_s || failed_a != failed_b
         || g_strcmp0(a->node, b->node) != 0 || g_strcmp0(a->uid, b->uid) != 0
         || g_strcmp0(a->target, b->target) != 0 || g_strcmp0(a->command, b->command) != 0

@@ -48,7 +48,7 @@ strip(HaService *service)
     g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
     service->timeout_s = -1;
     service->command_timeout_s = -1;
-    service->running = service->awaited = false;
+    service->running = service->was_running = service->awaited = false;
 }
 
 static void

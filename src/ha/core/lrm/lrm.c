@@ -23,7 +23,6 @@ lrm_new(HaEnv *env, LeaseLoop *loop)
     lrm->failed_turns = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->failed_stops = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     lrm->killed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    lrm->live_migrations = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->known_down = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     lrm->resets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_array_unref);
@@ -49,7 +48,6 @@ lrm_free(Lrm *lrm)
     g_hash_table_unref(lrm->failed_turns);
     g_hash_table_unref(lrm->failed_stops);
     g_hash_table_unref(lrm->killed);
-    g_hash_table_unref(lrm->live_migrations);
     g_hash_table_unref(lrm->known_down);
     g_hash_table_unref(lrm->resets);
     g_hash_table_unref(lrm->up_since);
@@ -213,13 +211,9 @@ refresh_view(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (world->error != NULL)
         return false;
     if (lrm->view == NULL || lrm->view_version != world->status_version) {
-        bool is_first = lrm->view == NULL;
-
         ha_status_free(lrm->view);
         lrm->view = ha_status_copy(world->status);
         lrm->view_version = world->status_version;
-        if (is_first)
-            lrm_note_earlier_migrations(lrm);
     }
     /* Nobody moves guests off a node while HA is switched off: it lets go of them where they are.
      */

@@ -34,43 +34,17 @@ lrm_adopt_migration(Lrm *lrm, HaEnv *env, Worker *worker)
     return true;
 }
 
-/* ------------------------------------------------------------------ the VM has stopped meanwhile
- */
-
-static void
-note_live(Lrm *lrm, const char *sid, const char *uid)
-{
-    g_hash_table_insert(lrm->live_migrations, g_strdup(sid), g_strdup(uid));
-}
-
-void
-lrm_note_earlier_migrations(Lrm *lrm)
-{
-    GHashTableIter iter;
-    gpointer value;
-
-    g_hash_table_iter_init(&iter, lrm->view->services); /* into a table: in any order */
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        const HaService *service = value;
-        if (service->state == HA_STATE_MIGRATE)
-            note_live(lrm, service->sid, service->uid);
-    }
-}
-
 /* A1: the VM would be down for as long as its disks are copied. */
 bool
-lrm_starts_instead(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
+lrm_starts_instead(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
                    const HaConfig *config)
 {
-    if (worker->command != HA_STATE_MIGRATE)
-        return false;
-    if (g_hash_table_contains(world->local->running, worker->sid)) {
-        note_live(lrm, worker->sid, worker->uid);
-        return false;
-    }
-    if (g_strcmp0(g_hash_table_lookup(lrm->live_migrations, worker->sid), worker->uid) != 0
-        || config->copies == NULL || config->state != HA_REQUEST_STARTED
-        || config->disks.fault != NULL || !ha_config_fits(config, env->node))
+    const HaService *service = ha_status_service(lrm->view, worker->sid);
+
+    if (worker->command != HA_STATE_MIGRATE || service == NULL || !service->was_running
+        || g_hash_table_contains(world->local->running, worker->sid) || config->copies == NULL
+        || config->state != HA_REQUEST_STARTED || config->disks.fault != NULL
+        || !ha_config_fits(config, env->node) || ha_config_lacks(config, env->node) != NULL)
         return false;
     ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
                               "cancelling its migration: it has stopped, and would be down while "
@@ -79,7 +53,7 @@ lrm_starts_instead(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *wor
     return true;
 }
 
-/* ------------------------------------------------------------------ a host goes down */
+/* ------------------------------------------------------------------ a host goes down or fails */
 
 /*
  * HA recovers a host's VMs only after it has left, so they keep running while a migration delays
@@ -104,16 +78,36 @@ lrm_migration_is_late(const Lrm *lrm, HaEnv *env, const Worker *worker)
     return lrm_migration_delays_shutdown(lrm, worker) && migrations_are_late(lrm, env);
 }
 
-/* A migration that has been committed is left to finish. So is the guest's shutdown at the start of
- * a relocation: its timeout would begin again. */
+/* A migration that has been committed is left to finish. So is the stop at the start of a
+ * relocation, with its timeout and its hook script: the lock shows that the disks are being copied.
+ */
 static bool
 can_cancel(HaEnv *env, const HaWorld *world, const Worker *worker)
 {
     const HaConfig *config = world->error == NULL ? ha_world_config(world, worker->sid) : NULL;
 
     return config != NULL && g_strcmp0(config->node, env->node) == 0
-           && (worker->command == HA_STATE_MIGRATE
-               || !g_hash_table_contains(world->local->running, worker->sid));
+           && (worker->command == HA_STATE_MIGRATE || worker->cancellations > 0
+               || g_strcmp0(config->lock, "migrate") == 0);
+}
+
+/* Returns: (nullable) */
+static const char *
+why_cancel(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
+{
+    const HaNode *target = worker->target != NULL ? ha_world_node(world, worker->target) : NULL;
+
+    if (lrm_migration_is_late(lrm, env, worker))
+        return "cancelling its migration: this node is shutting down";
+    if (target == NULL)
+        return NULL;
+    if (ha_world_host_goes_down(world, target->name))
+        return "cancelling its migration: the target is shutting down";
+    /* A1: the VM would be down until the copy's connection times out. */
+    if (world->quorate && !target->online && !target->restarting
+        && !g_hash_table_contains(world->local->running, worker->sid))
+        return "cancelling its migration: the target is offline";
+    return NULL;
 }
 
 void
@@ -130,11 +124,7 @@ lrm_cancel_migration(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *w
         if (ha_elapsed_ms(worker->cancelled, env->now(env)) < REPEAT_MS)
             return;
     } else {
-        const char *why = lrm_migration_is_late(lrm, env, worker)
-                              ? "cancelling its migration: this node is shutting down"
-                          : worker->target != NULL && ha_world_host_goes_down(world, worker->target)
-                              ? "cancelling its migration: the target is shutting down"
-                              : NULL;
+        const char *why = why_cancel(lrm, env, world, worker);
 
         if (why == NULL || ha_elapsed_ms(worker->begun, env->now(env)) < LAUNCH_MS)
             return;

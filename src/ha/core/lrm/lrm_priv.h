@@ -66,12 +66,11 @@ struct Lrm {
 
     GPtrArray *workers; /* Worker */
     int under_way[LRM_QUEUES];
-    GHashTable *attempts;        /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
-    GHashTable *failed_turns;    /* sid -> int64_t *: when its last turn of attempts here failed */
-    GHashTable *failed_stops;    /* sids whose last stop has failed (a set) */
-    GHashTable *killed;          /* sid -> HaTime *: since when it is known to be unkillable */
-    GHashTable *live_migrations; /* sid -> char *: the uid of its last one that found it running */
-    GHashTable *known_down;      /* sids whose end is counted already, or was our doing (a set) */
+    GHashTable *attempts;     /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
+    GHashTable *failed_turns; /* sid -> int64_t *: when its last turn of attempts here failed */
+    GHashTable *failed_stops; /* sids whose last stop has failed (a set) */
+    GHashTable *killed;       /* sid -> HaTime *: since when it is known to be unkillable */
+    GHashTable *known_down;   /* sids whose end is counted already, or was our doing (a set) */
     GHashTable *resets;     /* sid -> GArray of int64_t: when it was reset, within the last hour */
     GHashTable *up_since;   /* sid -> int64_t *: since when one that others wait for is up */
     HaLrmStatus *status;    /* results; state and mode are set when it is written */
@@ -200,10 +199,8 @@ bool lrm_gate_job_done(Lrm *lrm, uint64_t id); /* false: it is another job */
 bool lrm_is_migrating(const Lrm *lrm); /* a worker's task moves a VM away */
 /** lrm_adopt_migration: Returns: true: @worker has taken over a task that already moves its VM */
 bool lrm_adopt_migration(Lrm *lrm, HaEnv *env, Worker *worker);
-/** lrm_note_earlier_migrations: those in the first view; their VMs may have run before this boot */
-void lrm_note_earlier_migrations(Lrm *lrm);
 /** lrm_starts_instead: Returns: true: a live migration is to fail, so that its VM starts here */
-bool lrm_starts_instead(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
+bool lrm_starts_instead(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
                         const HaConfig *config);
 /** lrm_migration_delays_shutdown: @worker moves a VM off a host that goes down without an
  * evacuation */

@@ -151,6 +151,7 @@ ha_put_service(GString *out, const HaService *service)
         ha_put_int(out, "timeout", service->timeout_s, -1);
     ha_put_string(out, "uid", service->uid);
     ha_put_int(out, "unanswered", service->unanswered, 0);
+    ha_put_int(out, "was_running", service->was_running, 0);
     g_string_append_c(out, '}');
 }
 

@@ -298,6 +298,7 @@ ha_service_from_json(const char *sid, JsonObject *object, GError **error)
     service->target = g_strdup(q_json_string(object, "target", NULL));
     service->timeout_s = (int)q_json_int(object, "timeout", -1);
     service->running = q_json_bool(object, "running", false);
+    service->was_running = q_json_bool(object, "was_running", false);
     service->awaited = q_json_bool(object, "awaited", false);
     service->unanswered = q_json_bool(object, "unanswered", false);
     service->stop_failed = q_json_bool(object, "stop_failed", false);

@@ -74,6 +74,7 @@ typedef struct {
     char *options;         /* the same, of the migration that is under way */
     int command_timeout_s;
     bool running;
+    bool was_running;        /* when its state became migrate */
     bool awaited;            /* HA has moved or recovered it: a disarm waits until it runs */
     bool unanswered;         /* it runs there now, and its probe has had no answer yet */
     bool stop_failed;        /* the cause of its state error */

@@ -309,10 +309,29 @@ test_relocation_stops_first(Fixture *f, gconstpointer data)
     request_move(f, HA_STATE_RELOCATE);
     g_hash_table_add(f->local.running, g_strdup("vm:100"));
     shut_down(f);
-    work_until(f, 50);
-    g_assert_cmpint(f->aborts, ==, 0);
+    work_until(f, 40);
     g_hash_table_remove(f->local.running, "vm:100");
+    work_until(f, 50); /* its post-stop hook */
+    g_assert_cmpint(f->aborts, ==, 0);
+    cluster_config(f->world, "vm:100")->lock = g_strdup("migrate");
     work_until(f, 51);
+    g_assert_cmpint(f->aborts, ==, 1);
+}
+
+static void
+test_relocation_loses_target(Fixture *f, gconstpointer data)
+{
+    HaNode *target = cluster_node(f->world, "node2");
+
+    request_move(f, HA_STATE_RELOCATE);
+    work_until(f, 5);
+    cluster_config(f->world, "vm:100")->lock = g_strdup("migrate");
+    target->online = false;
+    target->restarting = true;
+    work_until(f, 10);
+    g_assert_cmpint(f->aborts, ==, 0);
+    target->restarting = false;
+    work_until(f, 11);
     g_assert_cmpint(f->aborts, ==, 1);
 }
 
@@ -320,11 +339,11 @@ static void
 test_migration_of_stopped_vm(void)
 {
     static const struct {
-        bool predates_lrm, has_local_disks, should_run;
+        bool was_running, has_local_disks, should_run;
         int moves;
     } cases[] = {
         { true, true, true, 0 },
-        { false, true, true, 1 }, /* it was already down when the user asked */
+        { false, true, true, 1 }, /* it migrates because it cannot start here, for example */
         { true, false, true, 1 },
         { true, true, false, 1 },
     };
@@ -335,9 +354,7 @@ test_migration_of_stopped_vm(void)
         set_up(&f, NULL);
         HaConfig *config = cluster_config(f.world, "vm:100");
         request_move(&f, HA_STATE_MIGRATE);
-        if (cases[i].predates_lrm) {
-            lrm_note_earlier_migrations(f.lrm);
-        }
+        ha_status_service(f.lrm->view, "vm:100")->was_running = cases[i].was_running;
         if (cases[i].has_local_disks) {
             config->copies = g_hash_table_new(g_str_hash, g_str_equal);
         }
@@ -364,6 +381,8 @@ main(int argc, char **argv)
     g_test_add_func("/lrm-attempts/cancellation", test_cancellation);
     g_test_add("/lrm-attempts/relocation-stops-first", Fixture, NULL, set_up,
                test_relocation_stops_first, tear_down);
+    g_test_add("/lrm-attempts/relocation-loses-target", Fixture, NULL, set_up,
+               test_relocation_loses_target, tear_down);
     g_test_add_func("/lrm-attempts/migration-of-stopped-vm", test_migration_of_stopped_vm);
     return g_test_run();
 }
