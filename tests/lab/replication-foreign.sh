@@ -17,7 +17,7 @@ sent_kib() { echo $(($(on "$1" cat /sys/class/net/eth1/statistics/tx_bytes) >> 1
 has_sent() { [ $(($(sent_kib node1) - before)) -ge "$1" ]; } # KIB since $before
 log() { on "$1" pvesr log "$id-0"; }
 run() { within 60 on "$1" pvesr run "$id-0" || { log "$1" | sed 's/^/# /'; return 1; }; }
-run_once() { jobs_rest "$1" && quiet "$1" pvesr run "$id-0"; }
+run_once() { within 60 jobs_rest "$1" && quiet "$1" pvesr run "$id-0"; }
 
 create() { # VMID MIB
     id=$1 disk=tank/vm-$1-disk-0
@@ -67,7 +67,7 @@ part_target() {
     is "$(snapshots node1)" "*back*same*" "the tool's snapshots on the old source stay"
 }
 
-prune_points() { jobs_rest node1 && quiet "$1" sh -c "zfs list -H -t snapshot -o name | grep '^$disk@__replicate' | xargs -n1 zfs destroy"; }
+prune_points() { within 60 jobs_rest node1 && quiet "$1" sh -c "zfs list -H -t snapshot -o name | grep '^$disk@__replicate' | xargs -n1 zfs destroy"; }
 
 part_pruned() {
     create 110 8; protect && is_protected
