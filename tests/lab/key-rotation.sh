@@ -173,7 +173,7 @@ test_members() {
     same "$(on node3 sh -c 'grep -rla marker-of-a-secret /var/lib/pve-cluster /var/lib/quorate /run; ls /etc/corosync/authkey*' 2> /dev/null)" "" \
         "the host keeps neither the secret nor Corosync's key"
 
-    within 60 join node3 && key=$(corosync_key node1)
+    join node3 && key=$(corosync_key node1)
     is "$(run node3 pvecm leave)" "*run 'pvecm rotate-keys'*has left the cluster*exit 0" "a leave in a script advises the rotation"
     same "$(corosync_key node1)" "$key" "and does not start it"
     within 60 join node3 && save_keys node1

@@ -23,8 +23,8 @@ struct CfsPropagate {
     CfsHost *host;
     char *path;
     bool running;
-    bool again;  /* it changed once more meanwhile */
-    bool reload; /* the change was made here */
+    _Atomic bool again; /* it changed once more meanwhile */
+    bool reload;        /* the change was made here */
     guint make_up_source;
     CfsFallback fallback; /* the thread's while it is running */
 };
@@ -35,8 +35,10 @@ typedef struct {
     char *path;
     char *text;
     CfsFallback *fallback;
+    const _Atomic bool *is_outdated;
     bool reload;
-    bool make_up; /* the file has long been there: reload if Corosync has not */
+    bool owes_reload; /* it is left to the next job */
+    bool make_up;     /* the file has long been there: reload if Corosync has not */
 } Job;
 
 static void
@@ -97,7 +99,7 @@ reload_all(void)
 static void
 propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
-    const Job *job = data;
+    Job *job = data;
     g_autofree char *present = q_file_read(job->path, TREE_FILE_MAX, NULL, NULL);
     g_autoptr(GError) error = NULL;
     bool newer = is_newer(job, present);
@@ -120,9 +122,13 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
         }
         if (error == NULL && job->reload && present != NULL) {
             g_usleep(RELOAD_AFTER_US);
-            reload_all();
+            /* The other nodes already have a newer file, and would load another node list. */
+            job->owes_reload = *job->is_outdated;
+            if (!job->owes_reload) {
+                reload_all();
+            }
         }
-    } else if (job->make_up && is_unread(job, present)) {
+    } else if ((job->make_up || job->reload) && is_unread(job, present)) {
         q_notice("Corosync still runs with an older '%s': reloading it", job->path);
         reload_all();
     }
@@ -152,6 +158,7 @@ on_finished(GObject *source, GAsyncResult *result, gpointer data)
     propagate->running = false;
     if (propagate->again) {
         propagate->again = false;
+        propagate->reload = propagate->reload || job->owes_reload;
         begin_job(propagate, false);
     } else if (!job->make_up
                || (!propagate->fallback.has_run && propagate->fallback.failed == NULL)) {
@@ -181,6 +188,7 @@ begin_job(CfsPropagate *propagate, bool make_up)
     job->text = g_strndup(text, length);
     job->reload = propagate->reload;
     job->fallback = &propagate->fallback;
+    job->is_outdated = &propagate->again;
     job->make_up = make_up;
     propagate->reload = false;
     propagate->running = true;

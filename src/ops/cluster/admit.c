@@ -301,6 +301,10 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
         && check_release(cfs, args, error) && cluster_parse_links(args->link, links, error) >= 0
         && wait_settled(error))
         add_in_turn(ops, &adding, &fresh, error);
+    /* A Corosync that only some members know keeps them from forming a ring, and so from loading
+     * the file that would end that. Their leases would expire. */
+    if (fresh != NULL && !args->dry_run && !cluster_wait_reload(fresh, error))
+        g_clear_pointer(&fresh, corosync_conf_free);
     corosync_links_clear(links);
     return fresh;
 }

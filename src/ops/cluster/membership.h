@@ -39,7 +39,8 @@ typedef struct {
     bool has_now; /* now_ms was given */
 } ClusterAdmit;
 
-/** cluster_admit: the member's side of a join: adds the node, without a vote.
+/** cluster_admit: the member's side of a join: adds the node, without a vote, and waits until
+ *  Corosync knows it on every online node.
  *  Returns: (transfer full): the new corosync.conf; after a dry run the present one */
 CorosyncConf *cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error);
 
