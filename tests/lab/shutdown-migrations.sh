@@ -12,6 +12,7 @@ returns() {
     for node; do lab power on "$node" || return; done
     within 90 lab_is_whole || return
     for node; do within 60 ha_says "$node" "lrm $node (\(idle\|active\)" || return; done
+    for node; do within 60 lab_says online on "$node" jq -r ".node_status.$node" /etc/pve/ha/manager_status || return; done
 }
 policy() { on node1 pvesh set /cluster/options --ha "tolerance=20,shutdown_policy=$1"; }
 all_off() { node_is_off node1 && node_is_off node2 && node_is_off node3; }
@@ -67,6 +68,18 @@ done
 
 on node1 ha-manager relocate vm:100 node3 > /dev/null && within 120 is_locked node1 100 && lab power off node3 &&
     within 30 all_run; ok "a VM restarts when the target of its relocation loses power"
+
+# node3 takes no VM until the lease from before its power cut has expired.
+begins_migration() { ha_has_started node1 100 101 && on node1 ha-manager migrate vm:100 node3 > /dev/null && within 15 is_locked node1 100; }
+returns node3 && within 90 begins_migration &&
+    on node1 ha-manager migrate vm:101 node3 > /dev/null && within 30 ha_says node1 'vm:101 (node1, migrate' &&
+    on node1 ha-manager migrate vm:101 node2 > /dev/null && within 30 lab_says "*the command 'migrate to node2'*" on node1 ha-manager explain 101
+ok "a second migration is requested behind a queued one" || exit
+for crash in first second; do
+    pid=$(guest_pid 101) && on node1 kill -KILL "$(on node1 cat /run/qemu-server/101.pid)"
+    within 30 eval 'guest_runs_on 101 node1 && [ "$(guest_pid 101)" != "$pid" ]'; ok "the VM restarts after a crash during its $crash migration's wait"
+    [ "$crash" = second ] || { within 30 ha_says node1 'vm:101 (node1, migrate'; ok "the second migration is queued afterwards"; }
+done
 for vmid in 100 101; do
     has 44; ok "VM $vmid has lost no write"
 done

@@ -113,6 +113,15 @@ service_request_stopped(HaRound *round, const HaService *service)
     round_change_config(round, service->sid)->state = HA_REQUEST_STOPPED;
 }
 
+/* A command may be taken before the LRM has reported that the VM runs. */
+static bool
+is_running(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = service->command != NULL ? round_config(round, service->sid) : NULL;
+
+    return service->running || (config != NULL && config->run != NULL);
+}
+
 /*
  * The one way into a state: keeps node, failed_nodes and maintenance_node, sets what is given, and
  * gives a new uid, so that the local manager acts on it anew.
@@ -146,8 +155,8 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     bool as_commanded = state == HA_STATE_MIGRATE && g_strcmp0(target, service->command_node) == 0;
     replace(&service->options, as_commanded ? service->command_options : NULL);
     service->timeout_s = timeout_s;
-    service->was_running =
-        state == HA_STATE_MIGRATE && service->running && round->world->cluster_version >= 5;
+    service->was_running = state == HA_STATE_MIGRATE && round->world->cluster_version >= 5
+                           && is_running(round, service);
     service->running = service->unanswered = service->stop_failed = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;
     /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
@@ -486,11 +495,22 @@ decided_by_hand(HaRound *round, HaService *service)
         g_clear_pointer(&service->maintenance_node, g_free);
 }
 
+/* A migration that was requested during another move or a recovery follows the start. Otherwise the
+ * VM would stay down while its disks are copied. */
+static bool
+command_awaits_start(HaRound *round, const HaService *service)
+{
+    const HaResult *result = round_result(round, service);
+
+    return service->awaited && g_str_equal(service->command, "migrate")
+           && (result == NULL || result->rc == HA_RC_OK) && starts_first(round, service);
+}
+
 /* A command that waits for a started service. Returns: true: the step ends here. */
 static bool
 started_command(HaRound *round, HaService *service)
 {
-    if (service->command == NULL)
+    if (service->command == NULL || command_awaits_start(round, service))
         return false;
     if (g_str_equal(service->command, "stop")) {
         emit_stop(round, service->sid, service->command_timeout_s);
@@ -626,6 +646,8 @@ step_started(HaRound *round, HaService *service)
         return;
     const HaResult *result = round_result(round, service);
     if (result != NULL && !started_result(round, service, result, &preference))
+        return;
+    if (started_command(round, service)) /* one that awaited this result */
         return;
     if (is_stranded(round, service)) {
         leave_stranded(round, service);

@@ -160,6 +160,50 @@ test_asked_on_the_way(void)
     g_hash_table_unref(crm.unplaced);
 }
 
+/* With local disks, the second of two migrations waits for the result of the start between them. */
+static void
+test_start_between_migrations(void)
+{
+    enum { NO_RESULT, RUNS, FAILED, SHARED, CASES };
+
+    for (int i = 0; i < CASES; i++) {
+        g_autoptr(HaWorld) world = cluster_new(3, 1);
+        HaConfig *config = cluster_config(world, "vm:100");
+        HaService *service = cluster_service(world, "vm:100");
+        HaTiming timing;
+        HaRound round;
+
+        g_test_message("%d", i);
+        ha_timing("fast", NULL, &timing, NULL);
+        HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .emit = emit_nothing };
+        Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
+        world->cluster_version = 5;
+        if (i != SHARED)
+            config->copies = ha_copies_new();
+        if (i != RUNS)
+            g_clear_pointer(&config->run, ha_run_free);
+        service->running = false;
+        service->awaited = true;
+        service->command = g_strdup("migrate");
+        service->command_node = g_strdup("node2");
+        if (i == RUNS || i == FAILED)
+            ha_lrm_status_set(g_hash_table_lookup(world->lrm, "node1"), "1.1-100", "vm:100",
+                              HA_STATE_STARTED, i == RUNS ? HA_RC_OK : HA_RC_ERROR, NULL);
+        else
+            service->uid[0] = '9';
+        round_begin(&round, &crm, &env, world, world->status);
+        round_read_local_managers(&round);
+        round_build_usage(&round);
+        service = ha_status_service(round.status, "vm:100");
+        service_step(&round, service);
+        g_assert_cmpint(service->state, ==, i == NO_RESULT ? HA_STATE_STARTED : HA_STATE_MIGRATE);
+        g_assert_cmpstr(i == NO_RESULT ? service->command_node : service->target, ==, "node2");
+        g_assert_cmpint(service->was_running, ==, i == RUNS);
+        round_end(&round);
+        g_hash_table_unref(crm.unplaced);
+    }
+}
+
 /* It starts well wherever it is sent, and never answers: that ends where failed starts end. */
 static void
 test_never_ready(void)
@@ -290,6 +334,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/service/table", test_table);
     g_test_add_func("/ha/core/service/ways-out", test_ways_out);
     g_test_add_func("/ha/core/service/asked-on-the-way", test_asked_on_the_way);
+    g_test_add_func("/ha/core/service/start-between-migrations", test_start_between_migrations);
     g_test_add_func("/ha/core/service/stranded", test_stranded);
     g_test_add_func("/ha/core/service/ended-with-the-lease", test_ended_with_the_lease);
     g_test_add_func("/ha/core/service/never-ready", test_never_ready);
