@@ -116,6 +116,11 @@ bool corosync_conf_check_present(const CorosyncConf *conf, GError **error);
 bool corosync_conf_check_change(const char *old_text, const char *new_text, const char *own_name,
                                 CorosyncConf **fresh, GError **error);
 
+/** corosync_conf_check_missed: the same for a node that missed several changes. Other nodes may
+ *  have left meanwhile, and their ids may have new names. */
+bool corosync_conf_check_missed(const char *old_text, const char *new_text, const char *own_name,
+                                GError **error);
+
 /** corosync_node_name_ok: letters, digits, inner hyphens, at most 63. */
 bool corosync_node_name_ok(const char *name);
 /** corosync_cluster_name_ok: as a node's name, at most 15. */

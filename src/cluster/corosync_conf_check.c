@@ -280,12 +280,15 @@ corosync_conf_check(const CorosyncConf *conf, GPtrArray **warnings, GError **err
 
 /* A node id that changes hands would let one node's messages count as another's. */
 static bool
-check_identities(const CorosyncConf *old, const CorosyncConf *fresh, GError **error)
+check_identities(const CorosyncConf *old, const CorosyncConf *fresh, const char *only_name,
+                 GError **error)
 {
     g_autoptr(GArray) before = corosync_conf_nodes(old), after = corosync_conf_nodes(fresh);
 
     for (guint i = 0; i < before->len; i++) {
         const CorosyncNode *was = &g_array_index(before, CorosyncNode, i);
+        if (only_name != NULL && strcmp(was->name, only_name) != 0)
+            continue;
         for (guint k = 0; k < after->len; k++) {
             const CorosyncNode *is = &g_array_index(after, CorosyncNode, k);
             if ((was->id == is->id) != (strcmp(was->name, is->name) == 0))
@@ -357,9 +360,9 @@ check_plain(const char *text, GError **error)
     return true;
 }
 
-bool
-corosync_conf_check_change(const char *old_text, const char *new_text, const char *own_name,
-                           CorosyncConf **fresh, GError **error)
+static bool
+check_change(const char *old_text, const char *new_text, const char *own_name, bool is_next,
+             CorosyncConf **fresh, GError **error)
 {
     g_autoptr(CorosyncConf) old = NULL, conf = corosync_conf_parse(new_text, error);
 
@@ -380,10 +383,24 @@ corosync_conf_check_change(const char *old_text, const char *new_text, const cha
             return q_set_error(error, Q_ERROR_INVALID,
                                "corosync.conf: cluster_name cannot change from '%s' to '%s'",
                                corosync_conf_cluster_name(old), corosync_conf_cluster_name(conf));
-        if (!check_identities(old, conf, error))
+        if (!check_identities(old, conf, is_next ? NULL : own_name, error))
             return q_prefix_error(error, "corosync.conf: ");
     }
     if (fresh != NULL)
         *fresh = g_steal_pointer(&conf);
     return true;
+}
+
+bool
+corosync_conf_check_change(const char *old_text, const char *new_text, const char *own_name,
+                           CorosyncConf **fresh, GError **error)
+{
+    return check_change(old_text, new_text, own_name, true, fresh, error);
+}
+
+bool
+corosync_conf_check_missed(const char *old_text, const char *new_text, const char *own_name,
+                           GError **error)
+{
+    return check_change(old_text, new_text, own_name, false, NULL, error);
 }

@@ -9,7 +9,7 @@ cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [ba
 # Keys and certificates: only who makes or checks them should load GnuTLS.
 cluster_pki_deps = [sys_dep, dependency('gnutls')]
 cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_info.c', 'pki_verify.c',
-  'peer_listener.c', 'peer_stream.c', 'tunnel_bypass.c', dependencies: cluster_pki_deps)
+  'peer_listener.c', 'peer_stream.c', 'seal.c', 'tunnel_bypass.c', dependencies: cluster_pki_deps)
 cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: cluster_pki_deps)
 
 # Connecting to Corosync, and what its statistics say of links.

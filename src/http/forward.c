@@ -191,9 +191,16 @@ free_node_name(gpointer node, GClosure *closure)
     g_free(node);
 }
 
-/* TLS with both certificates checked: ours there, the other's here, by its name. */
+static gboolean
+accept_any(GTlsConnection *tls, GTlsCertificate *shown, GTlsCertificateFlags flags, gpointer node)
+{
+    return TRUE;
+}
+
+/* TLS with both certificates checked: ours there, the other's here, by its name or by @accept. */
 static GIOStream *
-start_tls(GSocketConnection *connection, const char *own_node, const char *node, GError **error)
+start_tls(GSocketConnection *connection, const char *own_node, const char *node, GCallback accept,
+          GError **error)
 {
     g_autoptr(GError) cause = NULL;
     g_autoptr(GTlsCertificate) own = own_certificate(own_node, error);
@@ -212,8 +219,7 @@ start_tls(GSocketConnection *connection, const char *own_node, const char *node,
     }
     if (tls != NULL) {
         g_tls_connection_set_certificate(G_TLS_CONNECTION(tls), own);
-        g_signal_connect_data(tls, "accept-certificate", G_CALLBACK(accept_custom), g_strdup(node),
-                              free_node_name, 0);
+        g_signal_connect_data(tls, "accept-certificate", accept, g_strdup(node), free_node_name, 0);
     }
     if (tls == NULL
         || !g_tls_connection_handshake(G_TLS_CONNECTION(tls), g_cancellable_get_current(),
@@ -334,7 +340,8 @@ open_with(const GString *request, const char *own_node, const char *node,
 {
     g_autoptr(GSocketConnection) connection = connect_to(node, addresses, error);
     g_autoptr(GIOStream) tls =
-        connection != NULL ? start_tls(connection, own_node, node, error) : NULL;
+        connection != NULL ? start_tls(connection, own_node, node, G_CALLBACK(accept_custom), error)
+                           : NULL;
 
     return tls != NULL && say(tls, request, node, error) ? g_steal_pointer(&tls) : NULL;
 }
@@ -474,17 +481,40 @@ http_forward_kept(HttpKept *kept, const ApiSession *session, const char *node, A
                : NULL;
 }
 
+/* @tls: (nullable) */
+static JsonNode *
+read_answer(GIOStream *tls, const char *node, GError **error)
+{
+    g_autoptr(HttpResponse) response = tls != NULL ? read_response(tls, node, false, error) : NULL;
+
+    return response != NULL
+               ? http_answer_read(response->status, response->phrase, response->body, NULL, error)
+               : NULL;
+}
+
 JsonNode *
 http_forward_get_at(const char *own_node, const char *node, const char *address, const char *path,
                     GError **error)
 {
     ApiSession own = { .node = own_node };
     g_autoptr(GIOStream) tls = open_call(&own, node, address, API_GET, path, NULL, "", error);
-    g_autoptr(HttpResponse) response = tls != NULL ? read_response(tls, node, false, error) : NULL;
 
-    return response != NULL
-               ? http_answer_read(response->status, response->phrase, response->body, NULL, error)
-               : NULL;
+    return read_answer(tls, node, error);
+}
+
+JsonNode *
+http_forward_get_unverified(const char *own_node, const char *node, const char *address,
+                            const char *path, GError **error)
+{
+    g_autoptr(GSocketConnection) connection = connect_by(node, address, CONNECT_S, error);
+    g_autoptr(GIOStream) tls =
+        connection != NULL ? start_tls(connection, own_node, node, G_CALLBACK(accept_any), error)
+                           : NULL;
+    g_autoptr(GString) request = g_string_new(NULL);
+
+    g_string_printf(request, "GET /api2/json%s HTTP/1.1\r\nHost: %s\r\n" LAST_CALL "\r\n", path,
+                    node);
+    return tls != NULL && say(tls, request, node, error) ? read_answer(tls, node, error) : NULL;
 }
 
 JsonNode *

@@ -4,7 +4,9 @@
 #include "cluster/corosync_conf.h"
 #include "cluster/host_address.h"
 #include "cluster/link_flaps.h"
+#include "cluster/seal.h"
 #include "http/forward.h"
+#include "ops/cluster/member_secret.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -16,23 +18,63 @@ enum {
     CONF_MAX_BYTES = 1024 * 1024,
 };
 
+static const char *
+text_of(JsonNode *response)
+{
+    return response != NULL && json_node_get_value_type(response) == G_TYPE_STRING
+               ? json_node_get_string(response)
+               : NULL;
+}
+
+/* The ticket key changes daily and when a node leaves, and the peer may have a new certificate. */
+static char *
+request_sealed(CfsClient *cfs, const char *node, const char *peer, const char *address,
+               GError **error)
+{
+    g_autofree char *secret = member_secret_read(cfs, node, NULL);
+
+    if (secret == NULL) {
+        return NULL;
+    }
+    g_autofree char *proof = seal_proof(secret);
+    g_autofree char *path =
+        g_strdup_printf("/cluster/config/sealed-conf?node=%s&proof=%s", node, proof);
+    g_autoptr(JsonNode) response = http_forward_get_unverified(node, peer, address, path, error);
+    const char *sealed = text_of(response);
+
+    return sealed != NULL ? seal_open(secret, sealed) : NULL;
+}
+
+/* For a cluster with nodes of an earlier release. */
+static char *
+request_with_ticket(const char *node, const char *peer, const char *address)
+{
+    g_autofree char *path = g_strdup_printf("/nodes/%s/corosync-conf", peer);
+    g_autoptr(JsonNode) response = http_forward_get_at(node, peer, address, path, NULL);
+
+    return g_strdup(text_of(response));
+}
+
 /* Returns: (transfer full): the committed corosync.conf of @peer; NULL if it does not respond */
 static char *
-request_conf(const char *node, const CorosyncNode *peer)
+request_conf(CfsClient *cfs, const char *node, const CorosyncNode *peer)
 {
-    g_autofree char *path = g_strdup_printf("/nodes/%s/corosync-conf", peer->name);
+    char *text = NULL;
 
-    for (int link = 0; link < COROSYNC_LINKS; link++) {
+    for (int link = 0; link < COROSYNC_LINKS && text == NULL; link++) {
         g_autofree char *address =
             peer->addr[link] != NULL ? host_address_of(peer->addr[link], NULL) : NULL;
-        g_autoptr(JsonNode) text =
-            address != NULL ? http_forward_get_at(node, peer->name, address, path, NULL) : NULL;
+        g_autoptr(GError) why = NULL;
 
-        if (text != NULL && json_node_get_value_type(text) == G_TYPE_STRING) {
-            return json_node_dup_string(text);
+        if (address == NULL) {
+            continue;
+        }
+        text = request_sealed(cfs, node, peer->name, address, &why);
+        if (text == NULL && !g_error_matches(why, Q_ERROR, Q_ERROR_UNREACHABLE)) {
+            text = request_with_ticket(node, peer->name, address);
         }
     }
-    return NULL;
+    return text;
 }
 
 static bool
@@ -46,7 +88,7 @@ install(CfsClient *cfs, const char *node, const char *peer, const char *text, GE
     if (present == NULL || strcmp(present, text) == 0 || cfs_quorate(cfs, NULL)) {
         return true;
     }
-    if (!corosync_conf_check_change(present, text, node, NULL, error)
+    if (!corosync_conf_check_missed(present, text, node, error)
         || !q_file_write_atomic(COROSYNC_CONF_FILE, text, strlen(text), 0644, error)) {
         return false;
     }
@@ -68,7 +110,8 @@ check_peers(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
     g_autoptr(GArray) peers = corosync_conf_nodes(own);
     for (guint i = 0; i < peers->len && !cfs_quorate(cfs, NULL); i++) {
         const CorosyncNode *peer = &g_array_index(peers, CorosyncNode, i);
-        g_autofree char *text = strcmp(peer->name, node) != 0 ? request_conf(node, peer) : NULL;
+        g_autofree char *text =
+            strcmp(peer->name, node) != 0 ? request_conf(cfs, node, peer) : NULL;
         g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
         g_autoptr(GError) error = NULL;
 

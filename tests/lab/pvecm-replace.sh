@@ -62,9 +62,11 @@ lab reinstall node3 && lab power on node3 && within 90 on node3 test -e /etc/pve
 is "$(join)" "*use --replace 1*exit [!0]*" "a reinstalled host needs --replace"
 soon 30 "*can be replaced*exit 0" "which has a dry run" join --replace 1 --dry-run 1
 same "$(on node3 ls /etc/corosync)$(key)" "$old_key" "that changes nothing"
+join_id=$(on node1 cat /etc/pve/nodes/node3/priv/join-id)
 is "$(join --replace 1)" "*successfully added*exit 0" "it takes the old place, with the same token"
 same "$(conf)" "$before" "with the same entry"
 isnt "$(key)" "$old_key" "and a new ticket key"
+isnt "$(on node1 cat /etc/pve/nodes/node3/priv/join-id)" "$join_id" "and a new join ID"
 
 # --- leave ------------------------------------------------------------------------------------------
 old_key=$(key)

@@ -1,5 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include "cfs/client/queries.h"
+#include "ops/cluster/member_secret.h"
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/link_report.h"
@@ -153,6 +154,40 @@ const ApiMethod api_nodes_corosync_conf = {
     .on_node = "node",
     .as_root = true,
     .run = corosync_conf_run,
+};
+
+typedef struct {
+    char *node, *proof;
+} SealedConfArgs;
+
+static const ApiParam sealed_conf_params[] = {
+    API_PARAM(SealedConfArgs, node, API_STRING, .max_length = 63, .doc = "Name of the member."),
+    API_PARAM(SealedConfArgs, proof, API_STRING, .max_length = 64,
+              .doc = "A hash of the member's secret."),
+    { 0 },
+};
+
+static JsonNode *
+sealed_conf_run(ApiCall *call, const void *data, GError **error)
+{
+    const SealedConfArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *sealed =
+        cfs != NULL ? member_secret_seal_conf(cfs, args->node, args->proof, error) : NULL;
+
+    return sealed != NULL ? q_json_node_string(sealed) : NULL;
+}
+
+const ApiMethod api_cluster_config_sealed_conf = {
+    .verb = API_GET,
+    .path = "/cluster/config/sealed-conf",
+    .doc = "corosync.conf, encrypted for a member that missed a change and has no valid ticket.",
+    .params = sealed_conf_params,
+    .returns = API_STRING,
+    .access = "world",
+    .as_root = true,
+    .since = 5,
+    .run = sealed_conf_run,
 };
 
 static const ApiParam add_link_params[] = {

@@ -5,11 +5,13 @@
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "ops/cluster/delete.h"
+#include "ops/cluster/member_secret.h"
 #include "ops/cluster/replace.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/probe.h"
+#include "cluster/quorum_status.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/version.h"
@@ -23,6 +25,7 @@
 #define ADD_LOOK_MS 200
 #define ADD_LOCK_MS 20000 /* its holder may wait for quorum */
 #define ADD_FRESH_S 30
+#define ADD_RELOAD_MS 5000
 
 /* The member's side of a join, and of its end. */
 
@@ -249,6 +252,20 @@ add_dry_run(CfsClient *cfs, Adding *adding, CorosyncConf **present, GError **err
     return true;
 }
 
+/* The new node may get the ID of one that was just deleted, and Corosync refuses a reload that
+ * changes an ID's address. A file that stays unloaded is no obstacle: the next one may repair it.
+ */
+static void
+wait_last_reload(CfsClient *cfs)
+{
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
+    QWait wait = q_wait_begin(ADD_RELOAD_MS, ADD_LOOK_MS);
+
+    while (conf != NULL && !quorum_has_loaded((uint64_t)corosync_conf_version(conf))
+           && q_wait_pause(&wait, NULL))
+        continue;
+}
+
 static bool
 add_now(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
 {
@@ -259,6 +276,7 @@ add_now(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
         return false;
     if (adding->args->dry_run)
         return add_dry_run(ops_cfs(ops, NULL), adding, fresh, error);
+    wait_last_reload(ops_cfs(ops, NULL));
     while (cluster_tree_change(ops_cfs(ops, NULL), add_change, adding, fresh, error)) {
         if (!adding->again)
             return true;
@@ -289,6 +307,18 @@ add_in_turn(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
     }
 }
 
+/* A caller with a secret undoes its join itself. */
+static void
+undo_admission(Ops *ops, const ClusterAdmit *args)
+{
+    CfsClient *cfs = args->join_secret == NULL ? ops_cfs(ops, NULL) : NULL;
+    g_autoptr(GError) error = NULL;
+    const char *state = NULL;
+
+    if (cfs != NULL && !cluster_drop_pending(cfs, args->node, NULL, &state, &error))
+        ops_warn(ops, "node '%s' stays in corosync.conf: %s", args->node, error->message);
+}
+
 CorosyncConf *
 cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
 {
@@ -303,8 +333,10 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
         add_in_turn(ops, &adding, &fresh, error);
     /* A Corosync that only some members know keeps them from forming a ring, and so from loading
      * the file that would end that. Their leases would expire. */
-    if (fresh != NULL && !args->dry_run && !cluster_wait_reload(fresh, error))
+    if (fresh != NULL && !args->dry_run && !cluster_wait_reload(fresh, error)) {
         g_clear_pointer(&fresh, corosync_conf_free);
+        undo_admission(ops, args);
+    }
     corosync_links_clear(links);
     return fresh;
 }
@@ -327,9 +359,10 @@ vote_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     if (!join_pending_get(text, node, &pending))
         return q_set_error(error, Q_ERROR_NOT_FOUND,
                            "the cluster no longer has a pending join of '%s'", node);
-    /* With the old ticket key, the replaced host could fetch corosync.conf and return. */
+    /* With the old ticket key or secret, a replaced host could fetch corosync.conf and return. */
     g_autofree char *previous = join_pending_field(text, node, JOIN_PENDING_REPLACES);
-    if (previous != NULL && !keys_replace(txn, error))
+    if ((previous != NULL && !keys_replace(txn, error))
+        || !member_secret_renew(cfs, txn, node, error))
         return false;
     g_autofree char *left = join_pending_remove(text, node);
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);

@@ -179,10 +179,11 @@ cluster_wait_reload(const CorosyncConf *conf, GError **error)
 
     while (!quorum_has_loaded((uint64_t)corosync_conf_version(conf))) {
         if (!q_wait_pause(&wait, NULL))
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "Corosync has not reloaded corosync.conf on every online node "
-                               "within %d s; see 'journalctl -u corosync'",
-                               RELOAD_MS / 1000);
+            return q_set_error(
+                error, Q_ERROR_BUSY,
+                "Corosync has not reloaded corosync.conf on every online node "
+                "within %d s; see 'journalctl -u corosync -u quorate-cfsd' on each node",
+                RELOAD_MS / 1000);
     }
     return true;
 }

@@ -71,7 +71,7 @@ install(Ops *ops, const char *present, JsonObject *response, GError **error)
         return false;
     }
     if (!g_str_equal(conf, present)
-        && (!corosync_conf_check_change(present, conf, ops->node, NULL, error)
+        && (!corosync_conf_check_missed(present, conf, ops->node, error)
             || !q_file_write_atomic(COROSYNC_CONF_FILE, conf, strlen(conf), 0644, error))) {
         return q_prefix_error(error, "cannot use the other node's corosync.conf: ");
     }

@@ -361,6 +361,7 @@ static const struct {
     { "GET /cluster/ha/times", NULL, "the HA times in force" },
     { "GET /nodes/{node}/addresses", NULL, "for pvecm addlink" },
     { "GET /nodes/{node}/corosync-conf", NULL, "for a node that rejoins" },
+    { "GET /cluster/config/sealed-conf", NULL, "the same without a ticket" },
     { "POST /nodes/{node}/watchdog-test", NULL, "for ha-manager watchdog-test" },
     { "GET /cluster/ha/fence-devices", NULL, "ha/fence.cfg, for the console" },
     { "POST /cluster/ha/fence-devices", NULL, "likewise" },

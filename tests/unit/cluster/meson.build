@@ -14,6 +14,7 @@ cluster_tests = {
   'pki_verify': cluster_pki_dep,
   'quorum_status': cluster_dep,
   'ring_trouble': cluster_core_dep,
+  'seal': cluster_pki_dep,
   'spin_guard': cluster_corosync_dep,
 }
 foreach name, dep : cluster_tests

@@ -281,9 +281,15 @@ test_change(void)
     g_assert_false(corosync_conf_check_change(next, swapped, "n1", NULL, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     g_clear_error(&error);
+    g_assert_true(corosync_conf_check_missed(three, swapped, "n1", &error));
+    add(conf, &(CorosyncNode){ .name = "n3", .id = 5, .addr = { "10.0.0.5" } });
+    g_autofree char *readded = corosync_conf_text(conf);
+    g_assert_true(corosync_conf_check_missed(three, readded, "n1", &error));
+    g_assert_false(corosync_conf_check_missed(three, readded, "n3", NULL));
 
     corosync_conf_set(conf, "totem", "cluster_name", "other");
     g_autofree char *renamed = corosync_conf_text(conf);
+    g_assert_false(corosync_conf_check_missed(next, renamed, "n1", NULL));
     g_assert_false(corosync_conf_check_change(next, renamed, "n1", NULL, &error));
     g_assert_cmpstr(error->message, ==,
                     "corosync.conf: cluster_name cannot change from 'lab' to 'other'");
