@@ -38,7 +38,13 @@ class Cut:
         """The move after which the VM is predicted to run. HA may also give a VM to a node that cannot start it."""
         if any(row["sid"] == f"vm:{vmid}" for row in self.what_if["unplaced"]):
             return None
-        return next((row for row in self.what_if["moves"] if (row["sid"], row["action"]) == (f"vm:{vmid}", "recover")), None)
+        return next((row for row in self.what_if["moves"]
+                     if (row["sid"], row["action"]) == (f"vm:{vmid}", "recover") and not needs_hook(row)), None)
+
+
+def needs_hook(move: dict) -> bool:
+    """The start is predicted to fail unless the hook script creates what is missing. Ours creates nothing."""
+    return "the start fails unless the pre-start hook creates it" in move.get("warning", "")
 
 
 @dataclasses.dataclass
@@ -126,6 +132,7 @@ def what_if_errors(cut, runs):
         if "replica" in row and (row["sid"], row["replica"]) not in copies:
             yield f"{row['sid']} had a replica on {row['replica']}, which has no image of it"
     unplaced = {row["sid"]: row["why"] for row in cut.what_if["unplaced"]}
+    unplaced |= {row["sid"]: row["warning"] for row in cut.what_if["moves"] if needs_hook(row)}
     for vmid, run in runs.items():
         row = cut.recovery(vmid)
         if not row:
