@@ -33,6 +33,7 @@ forget_state(Crm *crm)
     g_clear_pointer(&crm->returned, g_hash_table_unref);
     g_clear_pointer(&crm->uplinks, g_hash_table_unref);
     g_clear_pointer(&crm->copy_waits, g_hash_table_unref);
+    g_clear_pointer(&crm->start_waits, g_hash_table_unref);
     g_clear_pointer(&crm->futile_wait, g_free);
     g_hash_table_remove_all(crm->unplaced);
     crm->imbalance_rounds = 0;

@@ -63,6 +63,8 @@ crm_memory_text(const Crm *crm)
         put_times(out, "uplinks", crm->uplinks);
     if (crm->copy_waits != NULL)
         put_times(out, "copy_waits", crm->copy_waits);
+    if (crm->start_waits != NULL)
+        put_times(out, "start_waits", crm->start_waits);
     ha_put_int(out, "compiled", crm->affinity != NULL, 0);
     ha_put_string(out, "rules", crm->rules_text);
     ha_put_string(out, "groups", crm->groups_text);
@@ -113,6 +115,10 @@ restore_tables(Crm *crm, JsonObject *memory)
     if (json_object_has_member(memory, "uplinks")) {
         crm->uplinks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         restore_times(crm->uplinks, q_json_object(memory, "uplinks"));
+    }
+    if (json_object_has_member(memory, "start_waits")) {
+        crm->start_waits = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        restore_times(crm->start_waits, q_json_object(memory, "start_waits"));
     }
     if (json_object_has_member(memory, "copy_waits")) {
         crm->copy_waits = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);

@@ -167,6 +167,8 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     service->uid = round_uid(round);
     g_hash_table_remove(round->crm->unplaced, service->sid);
     round_end_copy_wait(round, service);
+    if (round->crm->start_waits != NULL)
+        g_hash_table_remove(round->crm->start_waits, service->sid);
     if (state != HA_STATE_STARTED && state != HA_STATE_MIGRATE && state != HA_STATE_RELOCATE)
         g_clear_pointer(&service->own_move, ha_own_move_free);
     service_load(round, service);
@@ -496,22 +498,37 @@ decided_by_hand(HaRound *round, HaService *service)
 }
 
 /* A migration that was requested during another move or a recovery follows the start. Otherwise the
- * VM would stay down while its disks are copied. */
+ * VM would stay down while its disks are copied. The wait is short, because a start may hang. */
 static bool
 command_awaits_start(HaRound *round, const HaService *service)
 {
-    const HaResult *result = round_result(round, service);
+    enum { START_WAIT_MS = 20000 };
+    const HaConfig *config = round_config(round, service->sid);
+    Crm *crm = round->crm;
+    HaMode mode;
 
-    return service->awaited && g_str_equal(service->command, "migrate")
-           && (result == NULL || result->rc == HA_RC_OK) && starts_first(round, service);
+    if (!service->awaited || !g_str_equal(service->command, "migrate") || config == NULL
+        || config->copies == NULL || round_result(round, service) != NULL
+        || !round_mode(round, service->node, &mode)
+        || (mode != HA_MODE_ACTIVE && mode != HA_MODE_MAINTENANCE))
+        return false;
+    if (crm->start_waits == NULL)
+        crm->start_waits = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    const int64_t *since_ms = g_hash_table_lookup(crm->start_waits, service->sid);
+    if (since_ms == NULL)
+        g_hash_table_insert(crm->start_waits, g_strdup(service->sid),
+                            g_memdup2(&round->now_ms, sizeof round->now_ms));
+    return since_ms == NULL || round->now_ms - *since_ms < START_WAIT_MS;
 }
 
 /* A command that waits for a started service. Returns: true: the step ends here. */
 static bool
 started_command(HaRound *round, HaService *service)
 {
-    if (service->command == NULL || command_awaits_start(round, service))
+    if (service->command == NULL)
         return false;
+    if (command_awaits_start(round, service))
+        return true;
     if (g_str_equal(service->command, "stop")) {
         emit_stop(round, service->sid, service->command_timeout_s);
         service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, -1);
@@ -646,8 +663,6 @@ step_started(HaRound *round, HaService *service)
         return;
     const HaResult *result = round_result(round, service);
     if (result != NULL && !started_result(round, service, result, &preference))
-        return;
-    if (started_command(round, service)) /* one that awaited this result */
         return;
     if (is_stranded(round, service)) {
         leave_stranded(round, service);

@@ -67,6 +67,7 @@ struct Crm {
     GHashTable *returned;   /* node -> its grace for resuming VMs (returned.c), or NULL */
     GHashTable *uplinks;    /* sid -> int64_t *: ms since when it could follow an uplink; or NULL */
     GHashTable *copy_waits; /* sid -> int64_t *: ms since when it awaits a newer copy; or NULL */
+    GHashTable *start_waits; /* the same, since when its migration awaits its start */
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
     /* a commit under way */

@@ -164,7 +164,7 @@ test_asked_on_the_way(void)
 static void
 test_start_between_migrations(void)
 {
-    enum { NO_RESULT, RUNS, FAILED, SHARED, CASES };
+    enum { NO_RESULT, HANGS, RESTARTS, RUNS, FAILED, SHARED, CASES };
 
     for (int i = 0; i < CASES; i++) {
         g_autoptr(HaWorld) world = cluster_new(3, 1);
@@ -191,15 +191,22 @@ test_start_between_migrations(void)
                               HA_STATE_STARTED, i == RUNS ? HA_RC_OK : HA_RC_ERROR, NULL);
         else
             service->uid[0] = '9';
+        if (i == RESTARTS)
+            ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node1"))->mode = HA_MODE_RESTART;
         round_begin(&round, &crm, &env, world, world->status);
         round_read_local_managers(&round);
         round_build_usage(&round);
         service = ha_status_service(round.status, "vm:100");
         service_step(&round, service);
+        if (i == NO_RESULT || i == HANGS) {
+            round.now_ms += i == HANGS ? 20000 : 19999;
+            service_step(&round, service);
+        }
         g_assert_cmpint(service->state, ==, i == NO_RESULT ? HA_STATE_STARTED : HA_STATE_MIGRATE);
         g_assert_cmpstr(i == NO_RESULT ? service->command_node : service->target, ==, "node2");
         g_assert_cmpint(service->was_running, ==, i == RUNS);
         round_end(&round);
+        g_clear_pointer(&crm.start_waits, g_hash_table_unref);
         g_hash_table_unref(crm.unplaced);
     }
 }
