@@ -433,6 +433,7 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     } else if (error != NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
         q_warn("cannot rotate the ticket key: %s", error->message);
     }
+    http_rejoin_offer(cfs, apid->node);
     g_task_return_boolean(task, TRUE);
 }
 

@@ -266,6 +266,7 @@ put_who(GString *out, const ApiSession *session, const char *node, JsonObject *m
     return true;
 }
 
+/* @session: (nullable): without it, the request has no credentials */
 static GString *
 request_text(const ApiSession *session, const char *node, JsonObject *member, ApiVerb verb,
              const char *path, JsonObject *parameters, const char *lines, GError **error)
@@ -277,7 +278,7 @@ request_text(const ApiSession *session, const char *node, JsonObject *member, Ap
     g_string_append_printf(out, "%s /api2/json%s%s%s HTTP/1.1\r\nHost: %s\r\n%s",
                            api_verb_name(verb), path, !body && *form != '\0' ? "?" : "",
                            body ? "" : form, node, lines);
-    if (!put_who(out, session, node, member, verb, path, error)) {
+    if (session != NULL && !put_who(out, session, node, member, verb, path, error)) {
         g_string_free(out, TRUE);
         return NULL;
     }
@@ -503,17 +504,17 @@ http_forward_get_at(const char *own_node, const char *node, const char *address,
 }
 
 JsonNode *
-http_forward_get_unverified(const char *own_node, const char *node, const char *address,
-                            const char *path, GError **error)
+http_forward_unverified(const char *own_node, const char *node, const char *address, ApiVerb verb,
+                        const char *path, JsonObject *parameters, GError **error)
 {
-    g_autoptr(GSocketConnection) connection = connect_by(node, address, CONNECT_S, error);
+    g_autoptr(GString) request =
+        request_text(NULL, node, NULL, verb, path, parameters, LAST_CALL, error);
+    g_autoptr(GSocketConnection) connection =
+        request != NULL ? connect_by(node, address, CONNECT_S, error) : NULL;
     g_autoptr(GIOStream) tls =
         connection != NULL ? start_tls(connection, own_node, node, G_CALLBACK(accept_any), error)
                            : NULL;
-    g_autoptr(GString) request = g_string_new(NULL);
 
-    g_string_printf(request, "GET /api2/json%s HTTP/1.1\r\nHost: %s\r\n" LAST_CALL "\r\n", path,
-                    node);
     return tls != NULL && say(tls, request, node, error) ? read_answer(tls, node, error) : NULL;
 }
 

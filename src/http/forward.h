@@ -26,10 +26,11 @@ JsonNode *http_forward_kept(HttpKept *kept, const ApiSession *session, const cha
 JsonNode *http_forward_get_at(const char *own_node, const char *node, const char *address,
                               const char *path, GError **error);
 
-/** http_forward_get_unverified: the same without a ticket, and any certificate is accepted: the
- *  caller must authenticate the response. */
-JsonNode *http_forward_get_unverified(const char *own_node, const char *node, const char *address,
-                                      const char *path, GError **error);
+/** http_forward_unverified: a call to @address without a ticket. Any certificate is accepted, so
+ *  the caller must protect the parameters and authenticate the response. */
+JsonNode *http_forward_unverified(const char *own_node, const char *node, const char *address,
+                                  ApiVerb verb, const char *path, JsonObject *parameters,
+                                  GError **error);
 
 /**
  * http_forward_tunnel: an ApiHost's tunnel: a connection for bytes both ways, which the other node

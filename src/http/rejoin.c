@@ -1,5 +1,6 @@
 #include "http/rejoin.h"
 #include <string.h>
+#include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/host_address.h"
@@ -7,10 +8,13 @@
 #include "cluster/seal.h"
 #include "http/forward.h"
 #include "ops/cluster/member_secret.h"
+#include "ops/cluster/missed_conf.h"
+#include "ops/cluster/tree.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
-#include "sys/service.h"
+
+#define SEALED_CONF_PATH "/cluster/config/sealed-conf"
 
 enum {
     EXITED_PAUSE_MS = 3000,
@@ -37,9 +41,11 @@ request_sealed(CfsClient *cfs, const char *node, const char *peer, const char *a
         return NULL;
     }
     g_autofree char *proof = seal_proof(secret);
-    g_autofree char *path =
-        g_strdup_printf("/cluster/config/sealed-conf?node=%s&proof=%s", node, proof);
-    g_autoptr(JsonNode) response = http_forward_get_unverified(node, peer, address, path, error);
+    g_autoptr(JsonObject) parameters = q_json_with_string("node", node);
+
+    json_object_set_string_member(parameters, "proof", proof);
+    g_autoptr(JsonNode) response =
+        http_forward_unverified(node, peer, address, API_GET, SEALED_CONF_PATH, parameters, error);
     const char *sealed = text_of(response);
 
     return sealed != NULL ? seal_open(secret, sealed) : NULL;
@@ -77,27 +83,6 @@ request_conf(CfsClient *cfs, const char *node, const CorosyncNode *peer)
     return text;
 }
 
-static bool
-install(CfsClient *cfs, const char *node, const char *peer, const char *text, GError **error)
-{
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
-    g_autofree char *present =
-        lock != NULL ? q_file_read(COROSYNC_CONF_FILE, CONF_MAX_BYTES, NULL, NULL) : NULL;
-
-    /* A join or leave is under way, or cfsd has the file by now. */
-    if (present == NULL || strcmp(present, text) == 0 || cfs_quorate(cfs, NULL)) {
-        return true;
-    }
-    if (!corosync_conf_check_missed(present, text, node, error)
-        || !q_file_write_atomic(COROSYNC_CONF_FILE, text, strlen(text), 0644, error)) {
-        return false;
-    }
-    q_notice("corosync.conf changed while this node was offline: restarting Corosync with the file "
-             "of node '%s'",
-             peer);
-    return q_service_restart(COROSYNC_SERVICE, error);
-}
-
 static void
 check_peers(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
 {
@@ -118,7 +103,7 @@ check_peers(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
         if (conf == NULL || corosync_conf_version(conf) <= corosync_conf_version(own)) {
             continue;
         }
-        if (install(cfs, node, peer->name, text, &error)) {
+        if (cluster_install_missed_conf(cfs, node, text, &error)) {
             return;
         }
         if (rejoin->refused != corosync_conf_version(conf)) {
@@ -149,5 +134,54 @@ http_rejoin_step(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
     if (pause_ms >= RUNNING_PAUSE_MS || (pause_ms >= EXITED_PAUSE_MS && !corosync_runs())) {
         check_peers(rejoin, cfs, node);
         rejoin->checked_ms = q_clock_mono_ms();
+    }
+}
+
+static void
+offer_conf(CfsClient *cfs, const char *node, const CorosyncNode *peer, const char *text)
+{
+    g_autofree char *secret = member_secret_read(cfs, peer->name, NULL);
+    g_autofree char *sealed = secret != NULL ? seal_text(secret, text, NULL) : NULL;
+
+    for (int link = 0; sealed != NULL && link < COROSYNC_LINKS; link++) {
+        if (peer->addr[link] == NULL) {
+            continue;
+        }
+        g_autoptr(JsonObject) parameters = q_json_with_string("sealed", sealed);
+        g_autoptr(GError) why = NULL;
+        g_autoptr(JsonNode) response = http_forward_unverified(
+            node, peer->name, peer->addr[link], API_PUT, SEALED_CONF_PATH, parameters, &why);
+
+        if (!g_error_matches(why, Q_ERROR, Q_ERROR_UNREACHABLE)) {
+            return;
+        }
+    }
+}
+
+void
+http_rejoin_offer(CfsClient *cfs, const char *node)
+{
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
+
+    if (conf == NULL) {
+        return;
+    }
+    g_autoptr(GArray) peers = corosync_conf_nodes(conf);
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    const char *sender = NULL;
+
+    for (guint i = 0; i < peers->len && sender == NULL; i++) {
+        const char *name = g_array_index(peers, CorosyncNode, i).name;
+        sender = g_hash_table_contains(online, name) ? name : NULL;
+    }
+    for (guint i = 0; g_strcmp0(sender, node) == 0 && i < peers->len; i++) {
+        const CorosyncNode *peer = &g_array_index(peers, CorosyncNode, i);
+        g_autofree char *text = g_hash_table_contains(online, peer->name)
+                                    ? NULL
+                                    : cfs_read(cfs, CLUSTER_CONF_PATH, NULL, NULL, NULL);
+
+        if (text != NULL) {
+            offer_conf(cfs, node, peer, text);
+        }
     }
 }

@@ -14,3 +14,7 @@ typedef struct {
 /** http_rejoin_step: call it about once a second while @node has no quorum. It may wait for the
  *  network, and logs what it does. Zero @rejoin when the node has quorum. */
 void http_rejoin_step(HttpRejoin *rejoin, CfsClient *cfs, const char *node);
+
+/** http_rejoin_offer: call it now and then while @node has quorum. One node sends the file to the
+ *  offline members, which may know none of today's nodes. It may wait for the network. */
+void http_rejoin_offer(CfsClient *cfs, const char *node);

@@ -44,6 +44,15 @@ for node in node3 node8; do
     is "$(on node1 curl -sk -w '%{http_code}' "https://127.0.0.1:8006/api2/json/cluster/config/sealed-conf?node=$node&proof=00")" "*403" "a wrong proof for $node gets no file"
 done
 
+is "$(on node3 curl -sk -w '%{http_code}' -X PUT --data-urlencode sealed@/etc/corosync/corosync.conf https://127.0.0.1:8006/api2/json/cluster/config/sealed-conf)" \
+    "*403" "a node takes no file without its secret"
+
+# As if all nodes that it knows had left.
+on node3 sed -i '/name: node[12]$/,/}/s/\(addr: 10.77.[01].\)/\11/' /etc/corosync/corosync.conf && on node3 grep -q 'addr: 10.77.1.12$' /etc/corosync/corosync.conf &&
+    power_off_node3 && change_conf 's/token: .*/token: 1600/'
+ok "a node knows none of its peers' addresses"
+rejoins "unknown peers"
+
 # What a replacement leaves of the old host's identity.
 power_off_node3
 join_id=$(on node1 cat /etc/pve/nodes/node3/priv/join-id)

@@ -541,6 +541,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_nodes_addresses,
     &api_nodes_corosync_conf,
     &api_cluster_config_sealed_conf,
+    &api_cluster_config_take_conf,
     &api_pvecm_add_link,
     &api_pvecm_status,
     &api_pvecm_nodes,

@@ -13,7 +13,7 @@ extern const ApiMethod api_cluster_config_qdevice, api_pvecm_qdevice_setup,
     api_pvecm_qdevice_remove, api_pvecm_recover, api_pvecm_import, api_node_copy_position,
     api_node_moved_disks;
 extern const ApiMethod api_cluster_links, api_nodes_addresses, api_nodes_corosync_conf,
-    api_cluster_config_sealed_conf, api_pvecm_add_link;
+    api_cluster_config_sealed_conf, api_cluster_config_take_conf, api_pvecm_add_link;
 extern const ApiMethod api_cluster_config_add_link, api_cluster_config_qdevice_setup,
     api_cluster_config_qdevice_remove;
 extern const ApiMethod api_cluster_status, api_pvecm_status, api_pvecm_nodes, api_pvecm_expected;

@@ -1,9 +1,11 @@
 #include "api/cluster/config_priv.h"
 #include "cfs/client/queries.h"
 #include "ops/cluster/member_secret.h"
+#include "ops/cluster/missed_conf.h"
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/link_report.h"
+#include "cluster/seal.h"
 #include "sys/clock.h"
 
 /* ------------------------------------------------------------------ GET /cluster/links */
@@ -157,7 +159,7 @@ const ApiMethod api_nodes_corosync_conf = {
 };
 
 typedef struct {
-    char *node, *proof;
+    char *node, *proof, *sealed;
 } SealedConfArgs;
 
 static const ApiParam sealed_conf_params[] = {
@@ -188,6 +190,41 @@ const ApiMethod api_cluster_config_sealed_conf = {
     .as_root = true,
     .since = 5,
     .run = sealed_conf_run,
+};
+
+static const ApiParam take_conf_params[] = {
+    API_PARAM(SealedConfArgs, sealed, API_STRING, .secret = true, .max_length = 256 * 1024,
+              .doc = "corosync.conf, encrypted with this node's secret."),
+    { 0 },
+};
+
+static JsonNode *
+take_conf_run(ApiCall *call, const void *data, GError **error)
+{
+    const SealedConfArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL) {
+        return NULL;
+    }
+    g_autofree char *secret = member_secret_read(cfs, call->node, NULL);
+    g_autofree char *text = secret != NULL ? seal_open(secret, args->sealed) : NULL;
+    if (text == NULL) {
+        q_set_error(error, Q_ERROR_DENIED, "the file is not encrypted with this node's secret");
+        return NULL;
+    }
+    return cluster_install_missed_conf(cfs, call->node, text, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_cluster_config_take_conf = {
+    .verb = API_PUT,
+    .path = "/cluster/config/sealed-conf",
+    .doc = "Give the cluster's corosync.conf to this member, if it has missed a change.",
+    .params = take_conf_params,
+    .access = "world",
+    .as_root = true,
+    .since = 5,
+    .run = take_conf_run,
 };
 
 static const ApiParam add_link_params[] = {

@@ -362,6 +362,7 @@ static const struct {
     { "GET /nodes/{node}/addresses", NULL, "for pvecm addlink" },
     { "GET /nodes/{node}/corosync-conf", NULL, "for a node that rejoins" },
     { "GET /cluster/config/sealed-conf", NULL, "the same without a ticket" },
+    { "PUT /cluster/config/sealed-conf", NULL, "for a node that knows no peer" },
     { "POST /nodes/{node}/watchdog-test", NULL, "for ha-manager watchdog-test" },
     { "GET /cluster/ha/fence-devices", NULL, "ha/fence.cfg, for the console" },
     { "POST /cluster/ha/fence-devices", NULL, "likewise" },
