@@ -13,10 +13,16 @@ is_slow_start(HaEnv *env, const HaWorld *world, const Worker *worker)
            && !g_hash_table_contains(world->local->running, worker->sid);
 }
 
-/* Returns: (nullable) */
+/* A migration waits longer, because it is live only after the start. Returns: (nullable) */
 static const char *
-why_abort(const Lrm *lrm, const HaService *service)
+why_abort(const Lrm *lrm, const HaService *service, int64_t elapsed_ms)
 {
+    enum { BEFORE_MIGRATION_MS = 60 * 1000 };
+
+    if (service != NULL && service->state == HA_STATE_MIGRATE && !service->was_running
+        && elapsed_ms >= BEFORE_MIGRATION_MS) {
+        return "aborting its start: it is to migrate";
+    }
     return service == NULL                           ? "aborting its start: HA does not manage it"
            : service->state == HA_STATE_REQUEST_STOP ? "aborting its start: it is to stop"
            : service->state == HA_STATE_RELOCATE     ? "aborting its start: it is to relocate"
@@ -31,7 +37,8 @@ lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worke
     if (worker->aborted || !is_slow_start(env, world, worker)) {
         return;
     }
-    const char *why = why_abort(lrm, ha_status_service(lrm->view, worker->sid));
+    const char *why = why_abort(lrm, ha_status_service(lrm->view, worker->sid),
+                                ha_elapsed_ms(worker->begun, env->now(env)));
     if (why == NULL) {
         return;
     }

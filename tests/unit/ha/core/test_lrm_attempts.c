@@ -270,6 +270,18 @@ request_move(Fixture *f, HaState state)
 }
 
 static void
+test_migration_aborts_start(Fixture *f, gconstpointer data)
+{
+    f->starts_hang = true;
+    work_until(f, 5);
+    request_move(f, HA_STATE_MIGRATE);
+    work_until(f, 59);
+    g_assert_cmpint(f->aborts, ==, 0);
+    work_until(f, 61);
+    g_assert_cmpint(f->aborts, ==, 1);
+}
+
+static void
 shut_down(Fixture *f)
 {
     f->lrm->shutdown_requested = true;
@@ -378,6 +390,8 @@ main(int argc, char **argv)
                test_recovery_passes_migrations, tear_down);
     g_test_add("/lrm-attempts/hanging-starts", Fixture, NULL, set_up, test_hanging_starts,
                tear_down);
+    g_test_add("/lrm-attempts/migration-aborts-start", Fixture, NULL, set_up,
+               test_migration_aborts_start, tear_down);
     g_test_add_func("/lrm-attempts/cancellation", test_cancellation);
     g_test_add("/lrm-attempts/relocation-stops-first", Fixture, NULL, set_up,
                test_relocation_stops_first, tear_down);
