@@ -8,6 +8,7 @@ It finds the values of path parameters in the list one level up. Each response i
 tests/golden/api/returns.json: "NAME?" is an optional member, and a list of one type is an array of that type.
 """
 import fnmatch
+import hmac
 import http.client
 import json
 import re
@@ -172,7 +173,14 @@ def store_package():
     (directory / "check.json").write_text(json.dumps({"installed": "0.4.0", "current": 0, "notes": ["a note"]}))
 
 
+def member_proof(node):
+    """What a member shows to get corosync.conf: a hash of its key and its join ID."""
+    files = [Path("/etc/pve/nodes", node, name) for name in ("pve-ssl.key", "priv/join-id")]
+    return hmac.new(b"".join(file.read_bytes() for file in files if file.exists()), b"proof", "sha256").hexdigest()
+
+
 def read_everything(api):
+    QUERIES["*/sealed-conf"] = [f"node=node2&proof={member_proof('node2')}"]
     for template, verbs in paths.items():
         if "get" not in verbs or template == "/cluster/events":
             continue
