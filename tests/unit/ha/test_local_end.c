@@ -41,8 +41,11 @@ run_until_decided(HaLocalEnd *end, HaGeneration generation)
 static pid_t
 start_guest(CfsGeneration generation, const char *file, int flags)
 {
-    pid_t pid = fork();
+    int ready[2];
+    char byte = 0;
 
+    g_assert_no_errno(pipe2(ready, O_CLOEXEC));
+    pid_t pid = fork();
     if (pid == 0) {
         signal(SIGTERM, SIG_IGN);
         if (!gate_enter(generation, VMID, NULL)
@@ -50,14 +53,21 @@ start_guest(CfsGeneration generation, const char *file, int flags)
             _exit(1);
         }
         fork();
+        if (write(ready[1], &byte, 1) != 1) {
+            _exit(1);
+        }
+        close(ready[0]);
+        close(ready[1]);
         for (;;) {
             pause();
         }
     }
-    for (int i = 0; i < 500 && gate_empty(VMID); i++) {
-        g_usleep(2000);
-    }
-    g_usleep(50000);
+    /* One byte from each of the two processes; then both have closed the pipe. */
+    close(ready[1]);
+    g_assert_cmpint(read(ready[0], &byte, 1), ==, 1);
+    g_assert_cmpint(read(ready[0], &byte, 1), ==, 1);
+    g_assert_cmpint(read(ready[0], &byte, 1), ==, 0);
+    close(ready[0]);
     return pid;
 }
 
