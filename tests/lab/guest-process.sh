@@ -38,7 +38,7 @@ is "$(on node2 qm pending 101)" "*cur description: stored*new net5:*" "and is pe
 on node1 pvesm set shared --content images,snippets
 # shellcheck disable=SC2016 # for the hook script
 on node1 sh -c 'mkdir -p "${0%/*}" && printf "#!/bin/sh\n%s\n" "$1" > "$0" && chmod +x "$0"' /mnt/shared/snippets/hook \
-    '[ "$2" != post-start ] || setsid -f sleep "3600$1" < /dev/null > /dev/null 2>&1'
+    'echo "$2" >> "/run/phases-$1"; [ "$2" != post-start ] || setsid -f sleep "3600$1" < /dev/null > /dev/null 2>&1'
 helpers() { on node1 pgrep -f "^sleep 3600$1"; }
 qemu_pid() { on node1 cat "/run/qemu-server/$1.pid" 2> /dev/null; }
 has_no_helper() { ! helpers "$1" > /dev/null; }
@@ -57,6 +57,9 @@ on node1 ha-manager add vm:103 --state started && within 60 ha_has_started node1
 qemu=$(qemu_pid 103) helper=$(helpers 103)
 on node1 kill -KILL "$qemu"
 within 60 runs_anew "$qemu" "$helper"; ok "HA restarts such a VM"
+run="pre-start post-start"
+soon 30 "$run post-stop $run post-stop $run post-stop $run" "post-stop has run once after each of these kills" \
+    on node1 xargs -a /run/phases-103
 
 guest_create node1 104 --hookscript shared:snippets/hook && on node1 qm start 104 > /dev/null && within 120 guest_beats 104 &&
     helpers 104 > /dev/null && on node1 pvesh create /nodes/node1/qemu/104/monitor --command system_powerdown > /dev/null &&

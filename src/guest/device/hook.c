@@ -1,13 +1,16 @@
 #include "guest/device/hook.h"
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 #include "guest/config/file.h"
 #include "guest/device/hook_script.h"
 #include "storage/storage.h"
+#include "sys/paths.h"
 #include "sys/process.h"
 
 #define HOOK_MS 600000
-#define AFTER_MS 60000 /* the next look at this node's guests waits for it */
-#define GIVEN_UP_MS 5  /* until a script is ended that nobody waits for any more */
+#define GIVEN_UP_MS 5 /* until a script is ended that nobody waits for any more */
 
 /* @source: (nullable): node that the guest is still on, or has just come from */
 static HookScript *
@@ -49,7 +52,7 @@ guest_hook_arriving(const GuestCall *call, const char *source, const char *phase
                                  NULL };
     const char *const env[] = { from, NULL };
     QRunOptions options = {
-        .timeout_ms = strcmp(phase, "post-stop") == 0 ? AFTER_MS : HOOK_MS,
+        .timeout_ms = strcmp(phase, "post-stop") == 0 ? GUEST_POST_STOP_MS : HOOK_MS,
         .env = source != NULL ? env : NULL,
         .tick = given_up != NULL ? goes_on : NULL,
         .tick_ms = GIVEN_UP_MS,
@@ -71,4 +74,43 @@ guest_hook_arriving(const GuestCall *call, const char *source, const char *phase
     }
     guest_say(call, "WARN: hookscript error for %u on %s: %s", call->vmid, phase, failed->message);
     return true;
+}
+
+static char *
+marker_path(uint32_t vmid)
+{
+    return g_strdup_printf(Q_GUEST_RUN_DIR "/%u" GUEST_HOOK_MARKER, vmid);
+}
+
+void
+guest_hook_begin_run(const GuestCall *call)
+{
+    g_autofree char *path = marker_path(call->vmid);
+    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+    if (fd < 0) {
+        guest_say(call, "WARN: cannot create '%s', so a crash may skip the post-stop hook: %s",
+                  path, g_strerror(errno));
+        return;
+    }
+    close(fd);
+}
+
+bool
+guest_hook_post_stop_is_due(uint32_t vmid)
+{
+    g_autofree char *path = marker_path(vmid);
+
+    return access(path, F_OK) == 0;
+}
+
+void
+guest_hook_end_run(const GuestCall *call, bool removed_record)
+{
+    g_autofree char *path = marker_path(call->vmid);
+
+    if (removed_record || guest_hook_post_stop_is_due(call->vmid)) {
+        guest_hook(call, "post-stop", NULL);
+        unlink(path);
+    }
 }

@@ -12,3 +12,18 @@ bool guest_hook(const GuestCall *call, const char *phase, GError **error);
  *  script at once (atomic) */
 bool guest_hook_arriving(const GuestCall *call, const char *source, const char *phase,
                          const int *given_up, GError **error);
+
+/*
+ * post-stop runs once for each run of a VM, before its next pre-start. Usually the task that
+ * removes the run record calls it. The LRM removes the record of a dead QEMU without a task, so a
+ * marker file, VMID.hooked, says that post-stop is still due. Callers hold the VM's operation lock.
+ */
+#define GUEST_HOOK_MARKER ".hooked"
+enum { GUEST_POST_STOP_MS = 60000 }; /* its time limit: the node's reconciliation waits for it */
+
+void guest_hook_begin_run(const GuestCall *call);
+bool guest_hook_post_stop_is_due(uint32_t vmid); /* needs no lock; true while the hook runs, too */
+/** guest_hook_end_run: after the end of QEMU, and of its run record.
+ *  @removed_record: by the caller. Then post-stop runs even without a marker, which a reboot
+ * removes and release 0.4.0 does not write */
+void guest_hook_end_run(const GuestCall *call, bool removed_record);

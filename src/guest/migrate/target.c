@@ -636,6 +636,7 @@ let_run(Target *target, GError **error)
         /* Not before: the limit would hold for the stream, and for us while the guest waits. */
         guest_share_cpu(call, guest_config_main(target->config));
         target_expect_connections(target); /* for packets that were flooded here meanwhile */
+        guest_hook_begin_run(call);
         guest_hook_arriving(call, target->job->source, "post-start", NULL, NULL);
     }
     return whole;

@@ -24,13 +24,16 @@ add_vmid(GHashTable *vmids, uint32_t vmid)
     g_hash_table_add(vmids, GUINT_TO_POINTER(vmid));
 }
 
-/* (transfer full): a set of vmids. One that was killed leaves its file. */
+/* (transfer full): a set of vmids. One that was killed leaves its pid file; one that has exited
+ * leaves only the marker of its post-stop hook. */
 static GHashTable *
 find_pid_files(void)
 {
     GHashTable *vmids = g_hash_table_new(NULL, NULL);
     g_autoptr(GArray) found = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
+    g_autoptr(GArray) hooked = q_dir_numbers(Q_GUEST_RUN_DIR, GUEST_HOOK_MARKER);
 
+    g_array_append_vals(found, hooked->data, hooked->len);
     for (guint i = 0; i < found->len; i++) {
         add_vmid(vmids, g_array_index(found, uint32_t, i));
     }
@@ -114,10 +117,15 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     }
     q_info("VM %u is no longer running on this node: recording that", run->vmid);
     guest_remove_traces(&call);
-    if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
+    /* @run was read without the lock: a task may have removed it, and run the hook. */
+    g_auto(GuestRecord) record = { 0 };
+    if (guest_record_read(cfs, run->vmid, &record, error)
+        && guest_record_remove(cfs, run->vmid, run->start_id, error)) {
         gate_tidy(GATE_UNGUARDED, run->vmid);
         gate_tidy(run->guard, run->vmid);
-        guest_hook(&call, "post-stop", NULL);
+        if (record.kind == GUEST_RECORD_NONE || g_strcmp0(record.start_id, run->start_id) == 0) {
+            guest_hook_end_run(&call, record.kind != GUEST_RECORD_NONE);
+        }
     }
 }
 
@@ -141,7 +149,7 @@ is_recorded(CfsClient *cfs, GPtrArray *runs, uint32_t vmid)
 }
 
 /* Sockets and taps of guests that were ended with their lease, and whose record is another node's
- * by now. */
+ * by now. Also the post-stop hook of a VM whose record the LRM has removed. */
 static void
 clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray *runs, bool *later)
 {
@@ -162,7 +170,13 @@ clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray
         }
         g_autoptr(Operation) lock = operation_try(call.vmid);
         if (lock != NULL && !guest_running(call.vmid) && gate_empty(call.vmid)) {
+            g_auto(GuestRecord) record = { 0 };
+
             guest_remove_traces(&call);
+            if (guest_record_read(cfs, call.vmid, &record, NULL)
+                && record.kind != GUEST_RECORD_OURS) {
+                guest_hook_end_run(&call, false);
+            }
         } else {
             *later = true;
         }

@@ -43,13 +43,11 @@ clear_record(const GuestCall *call, GError **error)
     if (!guest_record_read(call->cfs, call->vmid, &record, error)) {
         return false;
     }
-    if (record.kind != GUEST_RECORD_OURS) {
-        return true;
-    }
-    if (!guest_record_remove(call->cfs, call->vmid, record.start_id, error)) {
+    bool is_ours = record.kind == GUEST_RECORD_OURS;
+    if (is_ours && !guest_record_remove(call->cfs, call->vmid, record.start_id, error)) {
         return false;
     }
-    guest_hook(call, "post-stop", NULL); /* once: with the record of the run */
+    guest_hook_end_run(call, is_ours);
     return true;
 }
 

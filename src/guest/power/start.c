@@ -787,6 +787,7 @@ start_inside(Start *start, GError **error)
         || !guest_settle_record(call, &record, error)) {
         return false;
     }
+    guest_hook_end_run(call, false);
     start->build.restore = start->restore;
     if (is_protected(start)) {
         call->protect->catch_up(call);
@@ -822,9 +823,23 @@ start_inside(Start *start, GError **error)
     if (!run(start, error)) {
         return false;
     }
+    guest_hook_begin_run(call);
     guest_share_cpu(call, guest_config_main(start->config));
     guest_hook(call, "post-start", NULL);
     return true;
+}
+
+/* The post-stop hook of a crashed VM may hold the lock. HA would count a timeout as a failed start.
+ */
+static Operation *
+begin_start(const GuestCall *call, GError **error)
+{
+    enum { CLEANUP_MS = 10000 };
+
+    return guest_is_guarded(call) && guest_hook_post_stop_is_due(call->vmid)
+               ? operation_begin_within(call, OPERATION_START, GUEST_POST_STOP_MS + CLEANUP_MS,
+                                        error)
+               : operation_begin(call, OPERATION_START, error);
 }
 
 bool
@@ -839,7 +854,7 @@ guest_start(const GuestCall *call, GError **error)
     if (guest_runs_for_backup(call)) {
         return guest_resume(call, error);
     }
-    g_autoptr(Operation) operation = operation_begin(call, OPERATION_START, error);
+    g_autoptr(Operation) operation = begin_start(call, error);
     if (operation == NULL || !guest_end_orphans(call, error)
         || !guest_enter_gate(call, false, &start.outside, error)) {
         return false;
