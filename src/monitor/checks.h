@@ -30,7 +30,7 @@ bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *finding
 bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "unfinished/": what interrupted operations have left; only for the doctor */
 bool monitor_check_operations(const MonitorCluster *cluster, NotifyFindings *findings);
-/* "backup/": VMs whose last backup is older than the period of their job */
+/* "backup/": VMs without a successful backup since their job was due */
 bool monitor_check_backups(const MonitorCluster *cluster, NotifyFindings *findings);
 #define MONITOR_CUSTOM_CERTIFICATE "pveproxy-ssl.pem" /* the cluster's CA cannot renew it */
 #define MONITOR_CUSTOM_CERTIFICATE_REMEDY                                                          \

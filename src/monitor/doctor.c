@@ -485,7 +485,7 @@ check_vms(Doctor *doctor)
     list_report(doctor, &uncovered, "backup", "VMs that no backup job selects",
                 "Add them to a job, or create one: pvesh create /cluster/backup");
     list_report(doctor, &overdue, "backup-age",
-                "VMs whose last backup is older than their job's period",
+                "VMs without a successful backup since their job was due",
                 "Read the job's last result, and run it again: pvesh get /cluster/backup");
     list_report(doctor, &unsaved, "backup", "VMs without a successful backup",
                 "Wait for their job, or run it now and read its log.");

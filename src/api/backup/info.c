@@ -115,7 +115,7 @@ static const ApiColumn age_columns[] = {
     { "last-backup", API_INTEGER, .optional = true, .renderer = "timestamp",
       .doc = "Start of its last successful backup." },
     { "age", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds since then." },
-    { "overdue", API_BOOLEAN, .doc = "The age exceeds the period of a job that selects the VM." },
+    { "overdue", API_BOOLEAN, .doc = "A job that selects the VM has been due since that backup." },
     { "job", API_STRING, .optional = true, .doc = "That job." },
     { 0 },
 };

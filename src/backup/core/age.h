@@ -9,11 +9,9 @@ typedef struct {
 } BackupVmTimes;
 
 /**
- * backup_is_overdue: whether the VM's last backup is older than the period of a job that selects
- * it.
+ * backup_is_overdue: whether a job that selects the VM has been due since its last backup.
  *
- * That is so once the job has been due again. A VM that waits for its turn in that run is not
- * overdue until the job is due a second time.
+ * A VM that waits for its turn in that run is not overdue until the job is due a second time.
  */
 bool backup_is_overdue(const BackupVmTimes *vm, const BackupJobState *state,
                        const BackupJobClock *clock);
