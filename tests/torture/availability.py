@@ -115,11 +115,21 @@ def check_without(world, node, images, extra_s=0, then=None):
     world.lost.remove(node)
 
 
+def lacks_hourly_backup(world):
+    """Whether the storage has no archive from the job's latest run, which any fault at that time may have prevented."""
+    node, vmid = world.online()[0], world.setup["vms"][-1]["vmid"]
+    clock = world.cluster.get(f"/nodes/{node}/time")
+    archives = world.cluster.get(f"/nodes/{node}/storage/backups/content", vmid=vmid)
+    return not any(0 <= clock["time"] - archive["ctime"] <= clock["localtime"] % 3600 for archive in archives)
+
+
 def is_true(world, finding):
     if finding["check"] in RISKS and re.search(RISKS[finding["check"]], finding["text"]):
         return True
     if finding["check"] == "unencrypted":
         return world.setup["options"].get("migration") == "insecure"
+    if finding["check"] == "backup-age" and finding["text"].endswith(f": {world.setup['vms'][-1]['vmid']}"):
+        return lacks_hourly_backup(world)
     if not world.lost:
         return False
     stranded = {vmid for vmid, reports in list(world.observers.reports.items()) if reports[-1].node in world.lost}
