@@ -18,6 +18,29 @@ policy() { on node1 pvesh set /cluster/options --ha "tolerance=20,shutdown_polic
 all_off() { node_is_off node1 && node_is_off node2 && node_is_off node3; }
 all_run() { guest_runs_on 100 node1 && guest_runs_on 101 node1; }
 
+# A VM without a replica crashes, and its pre-start hook holds up the restart.
+on node1 pvesm set shared --content images,snippets
+lab exec node1 -- sh -c 'mkdir -p /mnt/shared/snippets; cat > $0; chmod +x $0' /mnt/shared/snippets/hold << 'HOOK'
+#!/bin/sh
+[ "$2" != pre-start ] || while [ -e /run/hold ]; do touch /run/held; sleep 0.2; done
+HOOK
+guest_create_idle node1 104 --virtio0 local:0.01,format=qcow2 --hookscript shared:snippets/hold > /dev/null &&
+    on node1 ha-manager add 104 2> /dev/null && within 60 ha_has_started node1 104 &&
+    on node1 sh -c 'touch /run/hold; kill -KILL "$(cat /run/qemu-server/104.pid)"' && within 60 on node1 test -e /run/held
+ok "a restart hangs" || exit
+on node1 sh -c 'qm migrate 104 node3 --online --with-local-disks; echo "exit $?"' > "/tmp/lab-$LAB_NAME.said" 2>&1 &
+soon 90 "*it migrates after its start*waits for its start task on node1*" "qm migrate prints why it waits" cat "/tmp/lab-$LAB_NAME.said"
+during 15 kill -0 $!; ok "and keeps waiting"
+on node1 rm /run/hold
+soon 90 "*live migration on*VM 104 is on node 'node3'*exit 0" "the VM migrates live after its start" cat "/tmp/lab-$LAB_NAME.said"
+rm "/tmp/lab-$LAB_NAME.said"
+
+within 60 ha_has_started node3 104 && on node3 qm set 104 --startup down=5 > /dev/null && on node3 ha-manager relocate vm:104 node2 > /dev/null &&
+    within 30 ha_says node3 'vm:104 (node3, relocate' && on node3 ha-manager migrate vm:104 node3 > /dev/null &&
+    within 120 lab_says "*migration finished successfully*" on node2 sh -c 'cat /var/log/pve/tasks/*/*qmigrate:104*' && within 60 ha_has_started node3 104
+ok "a migration back that is requested during a relocation follows it" || exit
+on node3 ha-manager set vm:104 --state disabled
+
 # node3 has no replica, so a migration copies 9 MiB at 10 KiB/s: it cannot end during this test.
 for vmid in 100 101; do
     replicated "$vmid" && on node1 ha-manager add "$vmid" 2> /dev/null &&

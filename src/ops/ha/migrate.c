@@ -4,6 +4,8 @@
 #include <unistd.h>
 #include "guest/config/file.h"
 #include "guest/operation/operation.h"
+#include "ha/core/insight/explain.h"
+#include "ha/crm_socket.h"
 #include "ops/ha/request.h"
 #include "sys/clock.h"
 #include "sys/process.h"
@@ -13,6 +15,7 @@
 
 enum {
     POLL_MS = 100,
+    EXPLAIN_MS = 2000,   /* between two checks of what the VM's start waits for */
     CRM_WAIT_MS = 30000, /* for the CRM to take a command, or to note a result */
 };
 
@@ -75,6 +78,9 @@ typedef struct {
     bool followed; /* the LRM's task has ended */
     bool arrived;  /* and it has brought the VM to the target */
     char *failure; /* or its error */
+
+    int64_t explain_at_ms;   /* monotonic; 0: the CRM has not deferred the command */
+    const char *wait_reason; /* interned: of the wait that was logged last; NULL: none */
 } Request;
 
 static volatile sig_atomic_t interrupted;
@@ -141,7 +147,44 @@ is_queued(const Request *request)
     return queue != NULL ? strstr(queue, line) != NULL : error->code != Q_ERROR_NOT_FOUND;
 }
 
-typedef enum { PENDING, MIGRATING, DECIDED } Progress;
+typedef enum { PENDING, AWAITS_START, MIGRATING, DECIDED } Progress;
+
+/* The CRM defers the command until the VM has started. Logs why, whenever the reason changes. */
+static void
+explain_delay(Request *request, const char *node)
+{
+    int64_t now_ms = q_clock_mono_ms();
+    bool is_first = request->explain_at_ms == 0;
+    HaExplainFacts facts = { .node = request->ops->node };
+    HaTiming timing;
+
+    if (now_ms < request->explain_at_ms) {
+        return;
+    }
+    request->explain_at_ms = now_ms + EXPLAIN_MS;
+    if (is_first) {
+        return; /* most starts are over before the next check */
+    }
+    if (request->wait_reason == NULL) {
+        ops_log(request->ops,
+                "VM %u has not started yet: it migrates after its start, so that it is not down "
+                "while its disks are copied",
+                request->vmid);
+        ops_log(request->ops, "To migrate it offline instead: ha-manager relocate %s %s",
+                request->sid, request->target);
+        ops_log(request->ops, "To withdraw the request: ha-manager migrate %s %s", request->sid,
+                node);
+    }
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    g_autoptr(JsonObject) explanation =
+        world != NULL ? ha_explain(world, &timing, request->sid, &facts, NULL) : NULL;
+    JsonObject *wait = explanation != NULL ? q_json_object(explanation, "wait") : NULL;
+    const char *reason = g_intern_string(wait != NULL ? q_json_string(wait, "reason", "") : "");
+    if (wait != NULL && reason != request->wait_reason) {
+        ops_log(request->ops, "VM %u waits for %s", request->vmid, q_json_string(wait, "what", ""));
+    }
+    request->wait_reason = reason;
+}
 
 /* One poll. @node: (out) (transfer full): where the CRM has the VM, once that is DECIDED */
 static Progress
@@ -158,6 +201,11 @@ poll_once(Request *request, char **node)
 
     if (!request->followed && (queued || service == NULL || service->command != NULL)) {
         request->since_ticks = earlier != NULL ? earlier->start_ticks + 1 : request->since_ticks;
+        if (!queued && service != NULL && service->state == HA_STATE_STARTED
+            && g_strcmp0(service->command_node, request->target) == 0) {
+            explain_delay(request, service->node);
+            return AWAITS_START;
+        }
         return moving ? MIGRATING : PENDING;
     }
     g_autoptr(Upid) task = !request->followed ? find_task(request) : NULL;
@@ -193,7 +241,7 @@ await_result(Request *request, GError **error)
     Progress progress;
 
     while ((progress = poll_once(request, &node)) != DECIDED) {
-        if (progress == MIGRATING) {
+        if (progress != PENDING) {
             wait = q_wait_begin(CRM_WAIT_MS, POLL_MS);
         }
         if (!q_wait_pause(&wait, NULL)) {

@@ -207,7 +207,8 @@ ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, c
     const HaService *service = ha_status_service(status, sid);
 
     if (service != NULL && service->target == NULL && g_strcmp0(service->node, node) == 0) {
-        ops_warn(ops, "%s is already on node '%s'", sid, node);
+        ops_warn(ops, "%s is already on node '%s'%s", sid, node,
+                 service->command_node != NULL ? ": withdrawing its pending migration" : "");
     }
 
     g_autoptr(HaFailbacks) failbacks = blockers->len == 0 ? ha_failbacks_new(sid) : NULL;

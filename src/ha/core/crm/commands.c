@@ -51,7 +51,8 @@ take_motion(HaRound *round, char **words)
         round_report(round, words[1], "%s: not managed by HA", words[0]);
     else if (!round_online(round, words[2]))
         round_report(round, words[1], "%s: node %s is not online", words[0], words[2]);
-    else if (g_strcmp0(service->node, words[2]) == 0)
+    else if (g_strcmp0(service->node, words[2]) == 0 && service->target == NULL
+             && service->command_node == NULL)
         round_report(round, words[1], "%s: is already on %s", words[0], words[2]);
     else if (!ha_motion_allowed(round->crm->affinity, words[1], words[2]))
         /* The existing system moves it there, and at once back. */

@@ -1,6 +1,7 @@
 #include "ha/core/crm/crm_priv.h"
 #include "ha/core/crm/frozen.h"
 #include "ha/core/fencing/proof.h"
+#include "ha/core/fencing/unkillable.h"
 #include "ha/core/model/order.h"
 #include "ha/core/placement/group_plan.h"
 #include "ha/core/placement/planned_move_priv.h"
@@ -122,6 +123,47 @@ is_running(HaRound *round, const HaService *service)
     return service->running || (config != NULL && config->run != NULL);
 }
 
+static bool
+start_hangs(const HaRound *round, const HaService *service)
+{
+    return ha_lrm_wait(round->world, service->node, service->sid, HA_LRM_WAIT_TASK) != NULL;
+}
+
+/* A1: the pending command migrates a VM that is to run to a node without a replica. An offline
+ * migration would keep the VM down while all of its disks are copied. */
+static bool
+must_migrate_live(HaRound *round, const HaService *service)
+{
+    const HaConfig *config =
+        g_strcmp0(service->command, "migrate") == 0 ? round_config(round, service->sid) : NULL;
+
+    return config != NULL && config->state == HA_REQUEST_STARTED
+           && !ha_copies_allow(config->copies, service->node, service->command_node);
+}
+
+/* A migration or relocation that is requested during a move, a recovery or a stop follows it. */
+static bool
+keeps_command(HaRound *round, const HaService *service, HaState next)
+{
+    if (service->command == NULL || service->command_node == NULL)
+        return false;
+    switch (service->state) {
+    case HA_STATE_MIGRATE:
+    case HA_STATE_RELOCATE:
+    case HA_STATE_REQUEST_START_BALANCE:
+    case HA_STATE_RECOVERY:
+        return next == HA_STATE_STARTED || next == HA_STATE_REQUEST_STOP;
+    case HA_STATE_REQUEST_STOP:
+        return next == HA_STATE_STOPPED;
+    case HA_STATE_STOPPED:
+        return next == HA_STATE_REQUEST_START;
+    case HA_STATE_REQUEST_START:
+        return must_migrate_live(round, service);
+    default:
+        return false;
+    }
+}
+
 /*
  * The one way into a state: keeps node, failed_nodes and maintenance_node, sets what is given, and
  * gives a new uid, so that the local manager acts on it anew.
@@ -136,6 +178,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     /* Whose loss it is lost by: several nodes may be away. */
     bool lost = state == HA_STATE_FENCE || state == HA_STATE_RECOVERY;
     bool is_to_stop = g_strcmp0(service->command, "stop") == 0;
+    bool is_kept = keeps_command(round, service, state);
 
     g_assert(move != NULL);
     /* The command ends with this state, and the requested state must outlast it. In the other
@@ -159,9 +202,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
                            && is_running(round, service);
     service->running = service->unanswered = service->stop_failed = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;
-    /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
-     */
-    if (!service->awaited || is_to_stop)
+    if (!is_kept)
         drop_command(service);
     g_free(service->uid);
     service->uid = round_uid(round);
@@ -181,6 +222,14 @@ move_state(const char *action)
     return g_str_equal(action, "migrate") ? HA_STATE_MIGRATE : HA_STATE_RELOCATE;
 }
 
+static void
+drop_move(HaRound *round, HaService *service, const char *why)
+{
+    round_report(round, service->sid, "%s to %s dropped: %s", service->command,
+                 service->command_node, why);
+    drop_command(service);
+}
+
 /* The pending command moves the service to a usable node; else it is dropped and said. */
 static bool
 command_moves(HaRound *round, HaService *service)
@@ -188,11 +237,9 @@ command_moves(HaRound *round, HaService *service)
     if (round_online(round, service->command_node)
         && !g_str_equal(service->command_node, service->node))
         return true;
-    round_report(round, service->sid, "%s to %s dropped: %s", service->command,
-                 service->command_node,
-                 g_str_equal(service->command_node, service->node) ? "it is there"
-                                                                   : "that node is not online");
-    drop_command(service);
+    drop_move(round, service,
+              g_str_equal(service->command_node, service->node) ? "it is there"
+                                                                : "that node is not online");
     return false;
 }
 
@@ -213,7 +260,8 @@ step_stopped(HaRound *round, HaService *service)
                    ha_event_new(HA_EVENT_REQUEST_IGNORED, HA_F_SID, service->sid, HA_F_ACTION,
                                 "stop", HA_F_REASON, "already-stopped", HA_F_END));
         drop_command(service);
-    } else if (service->command != NULL && command_moves(round, service)) {
+    } else if (service->command != NULL && command_moves(round, service)
+               && !must_migrate_live(round, service)) {
         g_autofree char *target = g_strdup(service->command_node);
         service_set(round, service, move_state(service->command), service->node, target, -1);
         return;
@@ -247,13 +295,14 @@ may_start_on_its_node(HaRound *round, const HaService *service)
 }
 
 /* A VM that is down starts where its disks are, and is migrated afterwards. On shared storage, a
- * move before the start transfers nothing. */
+ * move before the start transfers nothing. HA's own moves lead to a replica and are quick, so they
+ * do not wait for a start that hangs. */
 static bool
 starts_first(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    if (service->running || config == NULL || config->copies == NULL)
+    if (service->running || config == NULL || config->copies == NULL || start_hangs(round, service))
         return false;
     if (round_online(round, service->node))
         return may_start_on_its_node(round, service);
@@ -497,8 +546,38 @@ decided_by_hand(HaRound *round, HaService *service)
         g_clear_pointer(&service->maintenance_node, g_free);
 }
 
-/* A migration that was requested during another move or a recovery follows the start. Otherwise the
- * VM would stay down while its disks are copied. The wait is short, because a start may hang. */
+/* Whether a migration that must be live still lacks a running VM. It waits without a time limit,
+ * but not for a VM that cannot start on its node: the offline migration then ends the outage. */
+static bool
+live_migration_lacks_vm(HaRound *round, const HaService *service)
+{
+    if (round->crm->predicts || !must_migrate_live(round, service)
+        || !round_online(round, service->command_node) || round_is_stuck(round, service))
+        return false;
+    const HaResult *result = round_result(round, service);
+    if (result != NULL && result->rc != HA_RC_OK)
+        return false;
+    /* After a crash the result of the earlier start remains, but its run record does not. */
+    const HaRun *run = round_config(round, service->sid)->run;
+    return run == NULL || !g_str_equal(run->node, service->node) || start_hangs(round, service);
+}
+
+/* Returns: (nullable): why a migration cannot wait for a start on the node of @service */
+static const char *
+why_not_await_start(const HaRound *round, const HaService *service)
+{
+    HaMode mode;
+
+    if (!round_mode(round, service->node, &mode) || mode == HA_MODE_ACTIVE)
+        return NULL;
+    return mode == HA_MODE_MAINTENANCE
+               ? "the VM has not started yet, and its node is in maintenance. To copy its disks "
+                 "while it is down, relocate it"
+               : "the VM has not started yet, and the LRM of its node is stopping";
+}
+
+/* Any other migration of local disks that was requested during a move or a recovery also follows
+ * the start. That wait is short, because a start may hang. */
 static bool
 command_awaits_start(HaRound *round, const HaService *service)
 {
@@ -509,6 +588,7 @@ command_awaits_start(HaRound *round, const HaService *service)
 
     if (!service->awaited || !g_str_equal(service->command, "migrate") || config == NULL
         || config->copies == NULL || round_result(round, service) != NULL
+        || g_str_equal(service->command_node, service->node)
         || !round_mode(round, service->node, &mode)
         || (mode != HA_MODE_ACTIVE && mode != HA_MODE_MAINTENANCE))
         return false;
@@ -527,6 +607,12 @@ started_command(HaRound *round, HaService *service)
 {
     if (service->command == NULL)
         return false;
+    if (live_migration_lacks_vm(round, service)) {
+        const char *why = why_not_await_start(round, service);
+        if (why != NULL)
+            drop_move(round, service, why);
+        return why == NULL;
+    }
     if (command_awaits_start(round, service))
         return true;
     if (g_str_equal(service->command, "stop")) {
@@ -656,6 +742,8 @@ step_started(HaRound *round, HaService *service)
             replace(&service->maintenance_node, service->node);
     }
     if (request != HA_REQUEST_STARTED) {
+        if (service->command_node != NULL)
+            drop_move(round, service, "the VM is to stop");
         service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, -1);
         return;
     }

@@ -514,6 +514,21 @@ explain_stopping(Explain *explain)
 }
 
 static void
+explain_waiting_migration(Explain *explain)
+{
+    const HaService *service = explain->service;
+    const HaConfig *config = explain->config;
+
+    if (g_strcmp0(service->command, "migrate") == 0 && config != NULL
+        && !explain_is_running(explain)
+        && !ha_copies_allow(config->copies, service->node, service->command_node))
+        explain_say(explain,
+                    "its migration to %s waits for its start, because that node has no replica. To "
+                    "copy its disks while it is down: ha-manager relocate %s %s",
+                    service->command_node, service->sid, service->command_node);
+}
+
+static void
 explain_service(Explain *explain, GPtrArray *verdicts)
 {
     const HaService *service = explain->service;
@@ -521,6 +536,7 @@ explain_service(Explain *explain, GPtrArray *verdicts)
     switch (service->state) {
     case HA_STATE_STARTED:
         explain_started(explain);
+        explain_waiting_migration(explain);
         break;
     case HA_STATE_FENCE:
         explain_lost(explain);

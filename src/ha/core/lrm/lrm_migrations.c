@@ -46,6 +46,10 @@ lrm_starts_instead(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worke
         || config->state != HA_REQUEST_STARTED || config->disks.fault != NULL
         || !ha_config_fits(config, env->node) || ha_config_lacks(config, env->node) != NULL)
         return false;
+    /* It was down before the migration was ordered. Its restart may hang, and the copy is short. */
+    if (g_hash_table_contains(lrm->known_down, worker->sid)
+        && ha_copies_allow(config->copies, env->node, worker->target))
+        return false;
     ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
                               "cancelling its migration: it has stopped, and would be down while "
                               "its disks are copied",

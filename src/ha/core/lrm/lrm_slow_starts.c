@@ -13,14 +13,24 @@ is_slow_start(HaEnv *env, const HaWorld *world, const Worker *worker)
            && !g_hash_table_contains(world->local->running, worker->sid);
 }
 
+/* A1: the VM is to run, and would be down while all of its disks are copied. */
+static bool
+must_migrate_live(const HaWorld *world, const HaService *service)
+{
+    const HaConfig *config = ha_world_config(world, service->sid);
+
+    return config != NULL && config->state == HA_REQUEST_STARTED
+           && !ha_copies_allow(config->copies, service->node, service->target);
+}
+
 /* A migration waits longer, because it is live only after the start. Returns: (nullable) */
 static const char *
-why_abort(const Lrm *lrm, const HaService *service, int64_t elapsed_ms)
+why_abort(const Lrm *lrm, const HaWorld *world, const HaService *service, int64_t elapsed_ms)
 {
     enum { BEFORE_MIGRATION_MS = 60 * 1000 };
 
-    if (service != NULL && service->state == HA_STATE_MIGRATE && !service->was_running
-        && elapsed_ms >= BEFORE_MIGRATION_MS) {
+    if (service != NULL && service->state == HA_STATE_MIGRATE && elapsed_ms >= BEFORE_MIGRATION_MS
+        && !must_migrate_live(world, service)) {
         return "aborting its start: it is to migrate";
     }
     return service == NULL                           ? "aborting its start: HA does not manage it"
@@ -37,7 +47,7 @@ lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worke
     if (worker->aborted || !is_slow_start(env, world, worker)) {
         return;
     }
-    const char *why = why_abort(lrm, ha_status_service(lrm->view, worker->sid),
+    const char *why = why_abort(lrm, world, ha_status_service(lrm->view, worker->sid),
                                 ha_elapsed_ms(worker->begun, env->now(env)));
     if (why == NULL) {
         return;

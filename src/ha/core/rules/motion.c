@@ -29,8 +29,8 @@ ha_motion_companions(const HaAffinity *affinity, const HaStatus *status, const c
 
     for (guint i = 0; together != NULL && i < together->len; i++) {
         const HaService *partner = ha_status_service(status, together->pdata[i]);
-        if (partner != NULL && g_strcmp0(partner->node, node) != 0
-            && g_strcmp0(partner->target, node) != 0)
+        if (partner != NULL
+            && g_strcmp0(partner->target != NULL ? partner->target : partner->node, node) != 0)
             g_ptr_array_add(companions, partner->sid);
     }
     return companions;

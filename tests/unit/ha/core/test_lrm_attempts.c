@@ -282,6 +282,66 @@ test_migration_aborts_start(Fixture *f, gconstpointer data)
 }
 
 static void
+add_replica(Fixture *f, const char *node)
+{
+    HaConfig *config = cluster_config(f->world, "vm:100");
+
+    config->copies = ha_copies_new();
+    ha_copies_add(config->copies, node, 0, HA_LOSS_UNLIMITED);
+}
+
+/* The CRM does not learn of a crash, so a restart has was_running. */
+static void
+test_only_quick_migration_aborts_start(void)
+{
+    static const struct {
+        const char *replica;
+        bool was_running, should_run;
+        int aborts;
+    } cases[] = {
+        { NULL, true, true, 1 },    { "node2", true, true, 1 },  { "node2", false, true, 1 },
+        { "node3", true, true, 0 }, { "node3", false, true, 0 }, { "node3", true, false, 1 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        g_test_message("case %zu", i);
+        set_up(&f, NULL);
+        if (cases[i].replica != NULL) {
+            add_replica(&f, cases[i].replica);
+        }
+        f.starts_hang = true;
+        work_until(&f, 5);
+        request_move(&f, HA_STATE_MIGRATE);
+        ha_status_service(f.lrm->view, "vm:100")->was_running = cases[i].was_running;
+        if (!cases[i].should_run) {
+            cluster_config(f.world, "vm:100")->state = HA_REQUEST_STOPPED;
+        }
+        work_until(&f, 100);
+        g_assert_cmpint(f.aborts, ==, cases[i].aborts);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
+test_crashed_vm_migrates_to_replica(void)
+{
+    for (int has_replica = 0; has_replica < 2; has_replica++) {
+        Fixture f;
+
+        set_up(&f, NULL);
+        add_replica(&f, has_replica ? "node2" : "node3");
+        g_hash_table_add(f.lrm->known_down, g_strdup("vm:100"));
+        request_move(&f, HA_STATE_MIGRATE);
+        ha_status_service(f.lrm->view, "vm:100")->was_running = true;
+        work_until(&f, 5);
+        g_assert_cmpint(f.moves, ==, has_replica);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
 shut_down(Fixture *f)
 {
     f->lrm->shutdown_requested = true;
@@ -392,6 +452,10 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/lrm-attempts/migration-aborts-start", Fixture, NULL, set_up,
                test_migration_aborts_start, tear_down);
+    g_test_add_func("/lrm-attempts/only-quick-migration-aborts-start",
+                    test_only_quick_migration_aborts_start);
+    g_test_add_func("/lrm-attempts/crashed-vm-migrates-to-replica",
+                    test_crashed_vm_migrates_to_replica);
     g_test_add_func("/lrm-attempts/cancellation", test_cancellation);
     g_test_add("/lrm-attempts/relocation-stops-first", Fixture, NULL, set_up,
                test_relocation_stops_first, tear_down);

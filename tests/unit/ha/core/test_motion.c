@@ -68,6 +68,9 @@ test_companions(void)
     g_autoptr(GPtrArray) companions = ha_motion_companions(affinity, status, "vm:1", "node2");
     g_assert_cmpuint(companions->len, ==, 1);
     g_assert_cmpstr(companions->pdata[0], ==, "vm:2");
+    add(status, "vm:2", HA_STATE_MIGRATE, "node1", "node2");
+    g_autoptr(GPtrArray) returning = ha_motion_companions(affinity, status, "vm:1", "node1");
+    g_assert_cmpuint(returning->len, ==, 2);
     g_assert_false(ha_motion_allowed(affinity, "vm:1", "node2"));
     g_assert_false(ha_motion_allowed(affinity, "vm:2", "node2")); /* through its partner */
     g_assert_true(ha_motion_allowed(affinity, "vm:9", "node2"));

@@ -160,7 +160,8 @@ test_asked_on_the_way(void)
     g_hash_table_unref(crm.unplaced);
 }
 
-/* With local disks, the second of two migrations waits for the result of the start between them. */
+/* With a replica on the target, the second of two migrations waits briefly for the start between
+ * them. */
 static void
 test_start_between_migrations(void)
 {
@@ -178,8 +179,10 @@ test_start_between_migrations(void)
         HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .emit = emit_nothing };
         Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
         world->cluster_version = 5;
-        if (i != SHARED)
+        if (i != SHARED) {
             config->copies = ha_copies_new();
+            ha_copies_add(config->copies, "node2", 0, HA_LOSS_UNLIMITED);
+        }
         if (i != RUNS)
             g_clear_pointer(&config->run, ha_run_free);
         service->running = false;
@@ -208,6 +211,214 @@ test_start_between_migrations(void)
         round_end(&round);
         g_clear_pointer(&crm.start_waits, g_hash_table_unref);
         g_hash_table_unref(crm.unplaced);
+    }
+}
+
+/* vm:100 is on node1, with local disks and a replica on node2. It has crashed, and is down. */
+typedef struct {
+    HaWorld *world;
+    HaConfig *config;
+    HaLrmStatus *lrm;
+    HaRun *run; /* from before the crash */
+    HaTiming timing;
+    HaEnv env;
+    Crm crm;
+    HaRound round;
+    HaService *service;
+} Fixture;
+
+static void
+set_up(Fixture *f, gconstpointer data)
+{
+    *f = (Fixture){ .world = cluster_new(3, 1) };
+    f->world->cluster_version = 5;
+    f->config = cluster_config(f->world, "vm:100");
+    f->config->copies = ha_copies_new();
+    ha_copies_add(f->config->copies, "node2", 0, HA_LOSS_UNLIMITED);
+    f->run = g_steal_pointer(&f->config->run);
+    f->lrm = g_hash_table_lookup(f->world->lrm, "node1");
+    ha_timing("fast", NULL, &f->timing, NULL);
+    f->env = (HaEnv){ .node = "node1", .timing = &f->timing, .now = now_of, .emit = emit_nothing };
+    f->crm.unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    round_begin(&f->round, &f->crm, &f->env, f->world, f->world->status);
+    round_build_usage(&f->round);
+    f->service = ha_status_service(f->round.status, "vm:100");
+}
+
+static void
+tear_down(Fixture *f, gconstpointer data)
+{
+    round_end(&f->round);
+    g_clear_pointer(&f->crm.start_waits, g_hash_table_unref);
+    g_hash_table_unref(f->crm.unplaced);
+    g_clear_pointer(&f->run, ha_run_free);
+    ha_world_free(f->world);
+}
+
+static void
+request(Fixture *f, const char *line)
+{
+    g_ptr_array_add(f->world->commands, g_strdup(line));
+    round_take_commands(&f->round);
+    g_ptr_array_set_size(f->world->commands, 0);
+}
+
+static void
+report_result(Fixture *f, int rc)
+{
+    ha_lrm_status_set(f->lrm, f->service->uid, "vm:100", f->service->state, rc, NULL);
+}
+
+/* A new round, which steps until the state no longer changes. Returns: that state */
+static HaState
+step_after(Fixture *f, int seconds)
+{
+    g_autoptr(HaStatus) status = ha_status_copy(f->round.status);
+    int64_t now_ms = f->round.now_ms + seconds * 1000L;
+    HaState before;
+
+    round_end(&f->round);
+    round_begin(&f->round, &f->crm, &f->env, f->world, status);
+    f->round.now_ms = now_ms;
+    round_read_local_managers(&f->round);
+    round_build_usage(&f->round);
+    f->service = ha_status_service(f->round.status, "vm:100");
+    do {
+        before = f->service->state;
+        service_step(&f->round, f->service);
+    } while (f->service->state != before);
+    return before;
+}
+
+static void
+begin_maintenance(Fixture *f)
+{
+    f->lrm->mode = HA_MODE_MAINTENANCE;
+    g_hash_table_add(f->world->status->requests, g_strdup("node1"));
+    g_hash_table_replace(f->round.status->nodes, g_strdup("node1"),
+                         GINT_TO_POINTER(HA_NODE_MAINTENANCE));
+}
+
+static void
+report_hanging_start(Fixture *f)
+{
+    ha_lrm_waits_add(&f->lrm->waits, "vm:100", &(HaLrmWait){ .kind = HA_LRM_WAIT_TASK });
+}
+
+static void
+test_full_copy_awaits_start(void)
+{
+    enum { CRASHED, ARRIVED, STOPPED, CASES };
+
+    for (int i = 0; i < CASES; i++) {
+        Fixture f;
+
+        g_test_message("%d", i);
+        set_up(&f, NULL);
+        if (i == CRASHED) {
+            report_result(&f, HA_RC_OK);
+        } else {
+            service_set(&f.round, f.service, HA_STATE_RELOCATE, NULL, "node1", -1);
+            service_set(&f.round, f.service,
+                        i == ARRIVED ? HA_STATE_STARTED : HA_STATE_REQUEST_STOP, NULL, NULL, -1);
+        }
+        if (i == STOPPED)
+            service_set(&f.round, f.service, HA_STATE_STOPPED, NULL, NULL, -1);
+        request(&f, "migrate vm:100 node3");
+        g_assert_cmpint(step_after(&f, 0), ==, HA_STATE_STARTED);
+        g_assert_cmpint(step_after(&f, 3600), ==, HA_STATE_STARTED);
+        f.config->run = g_steal_pointer(&f.run);
+        report_result(&f, HA_RC_OK);
+        g_assert_cmpint(step_after(&f, 1), ==, HA_STATE_MIGRATE);
+        g_assert_cmpstr(f.service->target, ==, "node3");
+        g_assert_true(f.service->was_running);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
+test_wait_for_start_ends(void)
+{
+    enum { NOTHING, FAILS, MAINTENANCE, LRM_RESTARTS, DISABLED };
+    static const struct {
+        int event;
+        const char *request;
+        HaState state;
+        const char *target;
+    } cases[] = {
+        { NOTHING, "relocate vm:100 node3", HA_STATE_RELOCATE, "node3" },
+        { NOTHING, "migrate vm:100 node2", HA_STATE_MIGRATE, "node2" },
+        { NOTHING, "migrate vm:100 node1", HA_STATE_STARTED, NULL },
+        { NOTHING, "stop vm:100 0", HA_STATE_REQUEST_STOP, NULL },
+        { FAILS, NULL, HA_STATE_MIGRATE, "node3" },
+        { MAINTENANCE, NULL, HA_STATE_MIGRATE, "node2" },
+        { LRM_RESTARTS, NULL, HA_STATE_STARTED, NULL },
+        { DISABLED, NULL, HA_STATE_REQUEST_STOP, NULL },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        g_test_message("case %zu", i);
+        set_up(&f, NULL);
+        report_result(&f, HA_RC_OK);
+        request(&f, "migrate vm:100 node3");
+        g_assert_cmpint(step_after(&f, 0), ==, HA_STATE_STARTED);
+        if (cases[i].request != NULL)
+            request(&f, cases[i].request);
+        if (cases[i].event == FAILS)
+            report_result(&f, HA_RC_ERROR);
+        if (cases[i].event == MAINTENANCE)
+            begin_maintenance(&f);
+        if (cases[i].event == LRM_RESTARTS)
+            f.lrm->mode = HA_MODE_RESTART;
+        if (cases[i].event == DISABLED)
+            f.config->state = HA_REQUEST_DISABLED;
+        g_assert_cmpint(step_after(&f, 1), ==, cases[i].state);
+        g_assert_cmpstr(f.service->target, ==, cases[i].target);
+        g_assert_null(f.service->command);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
+test_evacuation_passes_hanging_start(Fixture *f, gconstpointer data)
+{
+    f->service->running = false;
+    f->service->awaited = true;
+    g_hash_table_remove_all(f->lrm->results);
+    begin_maintenance(f);
+    g_assert_cmpint(step_after(f, 0), ==, HA_STATE_STARTED);
+    report_hanging_start(f);
+    g_assert_cmpint(step_after(f, 20), ==, HA_STATE_MIGRATE);
+    g_assert_cmpstr(f->service->target, ==, "node2");
+}
+
+static void
+test_migration_back(void)
+{
+    for (int i = 0; i < 4; i++) {
+        bool is_stopped = i & 1, fails = i & 2;
+        Fixture f;
+
+        g_test_message("%d", i);
+        set_up(&f, NULL);
+        g_clear_pointer(&f.config->copies, g_hash_table_unref);
+        service_set(&f.round, f.service, HA_STATE_RELOCATE, "node1", "node2", -1);
+        f.config->state = is_stopped ? HA_REQUEST_STOPPED : HA_REQUEST_STARTED;
+        request(&f, "migrate vm:100 node1");
+        if (!fails) {
+            g_free(f.config->node);
+            f.config->node = g_strdup("node2");
+        }
+        report_result(&f, fails ? HA_RC_ERROR : HA_RC_OK);
+        if (step_after(&f, 1) == HA_STATE_REQUEST_STOP)
+            report_result(&f, HA_RC_OK);
+        step_after(&f, 1);
+        g_assert_cmpstr(f.service->node, ==, fails ? "node1" : "node2");
+        g_assert_cmpstr(f.service->target, ==, fails ? NULL : "node1");
+        g_assert_null(f.service->command);
+        tear_down(&f, NULL);
     }
 }
 
@@ -342,6 +553,11 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/service/ways-out", test_ways_out);
     g_test_add_func("/ha/core/service/asked-on-the-way", test_asked_on_the_way);
     g_test_add_func("/ha/core/service/start-between-migrations", test_start_between_migrations);
+    g_test_add_func("/ha/core/service/full-copy-awaits-start", test_full_copy_awaits_start);
+    g_test_add_func("/ha/core/service/wait-for-start-ends", test_wait_for_start_ends);
+    g_test_add("/ha/core/service/evacuation-passes-hanging-start", Fixture, NULL, set_up,
+               test_evacuation_passes_hanging_start, tear_down);
+    g_test_add_func("/ha/core/service/migration-back", test_migration_back);
     g_test_add_func("/ha/core/service/stranded", test_stranded);
     g_test_add_func("/ha/core/service/ended-with-the-lease", test_ended_with_the_lease);
     g_test_add_func("/ha/core/service/never-ready", test_never_ready);
