@@ -89,6 +89,10 @@ for policy in conditional migrate; do
     ok "$policy: the VMs start instead of waiting for their disks to be copied" || exit
 done
 
+on node1 ha-manager relocate vm:100 node3 > /dev/null && within 120 is_locked node1 100 && on node1 qm stop 100 > /dev/null &&
+    within 60 ha_says node1 'vm:100 (node1, stopped' && on node1 qm start 100 > /dev/null && within 60 ha_has_started node1 100
+ok "a stop cancels the copy of a relocation, and the VM can start again" || exit
+
 on node1 ha-manager relocate vm:100 node3 > /dev/null && within 120 is_locked node1 100 && lab power off node3 &&
     within 30 all_run; ok "a VM restarts when the target of its relocation loses power"
 

@@ -368,7 +368,7 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
 {
     if (g_strcmp0(config->node, worker->target) == 0)
         return HA_RC_OK;
-    if (lrm_migration_is_late(lrm, env, worker)
+    if (lrm_migration_is_late(lrm, env, worker) || lrm_stop_cancels_copy(lrm, world, worker)
         || lrm_starts_instead(lrm, env, world, worker, config))
         return HA_RC_ERROR;
     /* Gone since that was decided: there it would stay down until its node is back. */

@@ -57,6 +57,18 @@ lrm_starts_instead(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worke
     return true;
 }
 
+/* The command stays pending while the VM moves. The requested state would not do: it is also
+ * "stopped" when a stopped VM is migrated on purpose. */
+bool
+lrm_stop_cancels_copy(const Lrm *lrm, const HaWorld *world, const Worker *worker)
+{
+    const HaService *service = ha_status_service(lrm->view, worker->sid);
+    const HaConfig *config = ha_world_config(world, worker->sid);
+
+    return service != NULL && g_strcmp0(service->command, "stop") == 0 && config != NULL
+           && config->copies != NULL && !g_hash_table_contains(world->local->running, worker->sid);
+}
+
 /* ------------------------------------------------------------------ a host goes down or fails */
 
 /*
@@ -103,6 +115,8 @@ why_cancel(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
 
     if (lrm_migration_is_late(lrm, env, worker))
         return "cancelling its migration: this node is shutting down";
+    if (lrm_stop_cancels_copy(lrm, world, worker))
+        return "cancelling its offline migration: it is to stop";
     if (target == NULL)
         return NULL;
     if (ha_world_host_goes_down(world, target->name))

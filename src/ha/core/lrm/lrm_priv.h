@@ -199,6 +199,8 @@ bool lrm_gate_job_done(Lrm *lrm, uint64_t id); /* false: it is another job */
 bool lrm_is_migrating(const Lrm *lrm); /* a worker's task moves a VM away */
 /** lrm_adopt_migration: Returns: true: @worker has taken over a task that already moves its VM */
 bool lrm_adopt_migration(Lrm *lrm, HaEnv *env, Worker *worker);
+/** lrm_stop_cancels_copy: a stop was requested during the offline migration of local disks */
+bool lrm_stop_cancels_copy(const Lrm *lrm, const HaWorld *world, const Worker *worker);
 /** lrm_starts_instead: Returns: true: a live migration is to fail, so that its VM starts here */
 bool lrm_starts_instead(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
                         const HaConfig *config);

@@ -408,6 +408,35 @@ test_relocation_loses_target(Fixture *f, gconstpointer data)
 }
 
 static void
+test_stop_cancels_offline_copy(void)
+{
+    enum { COPIES, QUEUED, LIVE, SHARED, CASES };
+
+    for (int i = 0; i < CASES; i++) {
+        Fixture f;
+
+        g_test_message("case %d", i);
+        set_up(&f, NULL);
+        if (i != SHARED) {
+            add_replica(&f, "node3");
+        }
+        if (i == LIVE) {
+            g_hash_table_add(f.local.running, g_strdup("vm:100"));
+        }
+        request_move(&f, HA_STATE_MIGRATE);
+        if (i != QUEUED) {
+            work_until(&f, 5);
+        }
+        g_assert_cmpint(f.aborts, ==, 0);
+        ha_status_service(f.lrm->view, "vm:100")->command = g_strdup("stop");
+        work_until(&f, 6);
+        g_assert_cmpint(f.aborts, ==, i == COPIES);
+        g_assert_cmpint(f.moves, ==, i != QUEUED);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
 test_migration_of_stopped_vm(void)
 {
     static const struct {
@@ -456,6 +485,7 @@ main(int argc, char **argv)
                     test_only_quick_migration_aborts_start);
     g_test_add_func("/lrm-attempts/crashed-vm-migrates-to-replica",
                     test_crashed_vm_migrates_to_replica);
+    g_test_add_func("/lrm-attempts/stop-cancels-offline-copy", test_stop_cancels_offline_copy);
     g_test_add_func("/lrm-attempts/cancellation", test_cancellation);
     g_test_add("/lrm-attempts/relocation-stops-first", Fixture, NULL, set_up,
                test_relocation_stops_first, tear_down);
