@@ -130,6 +130,14 @@ def add_vault(world):
     return "backups", "vault"
 
 
+def test_fence_devices(cluster):
+    """The lab leaves those of two nodes untested, because the test needs the witness's vote."""
+    for node, other in (("node1", "node2"), ("node2", "node1")):
+        until_done(cluster.on, other, "ha-manager", "fence-test", node)
+        until_done(cluster.on, node, "mkdir", "-p", "/etc/pve/torture")  # it is quorate again
+    until_done(cluster.log_in)
+
+
 def build(world):
     cluster, setup = world.cluster, world.setup
     servers = [name for name in setup["storages"] if name not in ("shared", "local")]
@@ -143,6 +151,8 @@ def build(world):
                                         stderr=subprocess.DEVNULL).strip()
         world.witness = start_witness(cluster)
         until_done(cluster.on, "node1", "pvecm", "qdevice", "setup", token)
+        if setup.get("options", {}).get("fencing") == "hardware":
+            test_fence_devices(cluster)
     build_boot_sector(cluster.directory / "shared/records.raw")
     cluster.on("node1", "mkdir", "-p", "/etc/pve/torture", "/mnt/shared/backups", "/mnt/shared/snippets")
     (cluster.directory / "shared/snippets/hook").write_text(HOOK_SCRIPT)
