@@ -174,6 +174,20 @@ known_address(const FlowSources *sources)
     return NULL;
 }
 
+/* A node that has missed a change of corosync.conf gets the file from a peer, and needs its flows
+ * to reach quorum. Those of /etc/pve stay, as Corosync may not have loaded the new file yet. */
+static void
+add_newer_corosync_flows(GPtrArray *flows, const FlowSources *shared)
+{
+    g_autoptr(FlowSources) own = flow_sources_new(shared->local_node);
+    int64_t shared_version = shared->corosync != NULL ? corosync_conf_version(shared->corosync) : 0;
+
+    own->corosync = fw_host_corosync_conf();
+    if (own->corosync != NULL && corosync_conf_version(own->corosync) > shared_version) {
+        g_ptr_array_extend_and_steal(flows, flows_required(own, own->local_node));
+    }
+}
+
 bool
 fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error)
 {
@@ -186,8 +200,11 @@ fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error)
     }
     load_own_address(inputs, known_address(sources));
 
-    /* Without a time limit: a node whose name is left unresolved would be cut off. */
     g_autoptr(GPtrArray) flows = flows_required(sources, inputs->node);
+    if (cfs != NULL) {
+        add_newer_corosync_flows(flows, sources);
+    }
+    /* Without a time limit: a node whose name is left unresolved would be cut off. */
     for (guint i = 0; i < flows->len; i++) {
         Flow *flow = flows->pdata[i];
 

@@ -141,6 +141,14 @@ add_iscsi_sessions(FlowSources *sources)
     }
 }
 
+CorosyncConf *
+fw_host_corosync_conf(void)
+{
+    g_autofree char *text = q_file_read_or_empty(COROSYNC_CONF_FILE);
+
+    return corosync_conf_parse(text, NULL);
+}
+
 void
 fw_flow_sources_read_resolver(FlowSources *sources)
 {
@@ -154,9 +162,7 @@ fw_flow_sources_read(CfsClient *cfs, const char *node, GError **error)
     g_autoptr(FlowSources) sources = flow_sources_new(node);
 
     if (cfs == NULL) {
-        g_autofree char *corosync = q_file_read_or_empty(COROSYNC_CONF_FILE);
-
-        sources->corosync = corosync_conf_parse(corosync, NULL);
+        sources->corosync = fw_host_corosync_conf();
     } else if (!fw_flow_sources_read_cluster(sources, cfs, error)
                || !fw_flow_sources_read_probes(sources, cfs, error)
                || !read_servers(sources, cfs, error)) {

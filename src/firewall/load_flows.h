@@ -12,6 +12,10 @@ bool fw_flow_sources_read_cluster(FlowSources *sources, CfsClient *cfs, GError *
 /** fw_flow_sources_read_probes: adds HA's probes */
 bool fw_flow_sources_read_probes(FlowSources *sources, CfsClient *cfs, GError **error);
 
+/** fw_host_corosync_conf: Returns: (transfer full) (nullable): the file that Corosync reads on this
+ * host */
+CorosyncConf *fw_host_corosync_conf(void);
+
 /** fw_flow_sources_read_resolver: adds this host's name servers and hosts file */
 void fw_flow_sources_read_resolver(FlowSources *sources);
 

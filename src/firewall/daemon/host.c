@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/corosync_conf.h"
+#include "firewall/load_flows.h"
 #include "netd/firewall_client.h"
 #include "netdev/link.h"
 #include "sys/file.h"
@@ -10,14 +11,12 @@
 #include "sys/process.h"
 
 #define SAVED_FILE NETD_FIREWALL_SAVED
-#define LOCAL_COROSYNC_CONF "/etc/corosync/corosync.conf"
 #define BRIDGE_SETTINGS "/proc/sys/net/bridge"
 
 enum {
     MODPROBE_MS = 30000,
     SAVE_DELAY_MS = 200, /* keeps the fsync out of the time that a change takes */
     SAVED_BYTES_MAX = 256 << 20,
-    CONF_BYTES_MAX = 1 << 20,
 };
 
 struct FwHost {
@@ -156,8 +155,7 @@ fw_host_load_saved(FwKernel *kernel, GError **error)
     if (rules == NULL || !fw_kernel_run(kernel, rules, error)) {
         return q_prefix_error(error, "cannot load " SAVED_FILE ": ");
     }
-    g_autofree char *text = q_file_read(LOCAL_COROSYNC_CONF, CONF_BYTES_MAX, NULL, NULL);
-    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+    g_autoptr(CorosyncConf) conf = fw_host_corosync_conf();
     g_autoptr(GArray) nodes = conf != NULL ? corosync_conf_nodes(conf) : NULL;
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         for (int link = 0; link < COROSYNC_LINKS; link++) {
