@@ -56,7 +56,7 @@ more_lab_tests = [
   'setup',
   'private-build',
   'preflight',
-  'host-names', 'firewall-flows',
+  'host-names', 'firewall-boot', 'firewall-flows',
   'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'network-ha', 'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',

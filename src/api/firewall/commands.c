@@ -22,6 +22,23 @@ load_cluster_file(ApiCall *call, GError **error)
                : NULL;
 }
 
+/* Without quorum, the daemon may have newer files than /etc/pve shows. */
+static bool
+is_enabled(ApiCall *call, FwInputs *inputs, JsonArray *nodes)
+{
+    bool enabled = fw_inputs_enabled(inputs);
+
+    for (guint i = 0; i < json_array_get_length(nodes); i++) {
+        JsonObject *row = json_array_get_object_element(nodes, i);
+
+        if (strcmp(q_json_string(row, "node", ""), call->node) == 0
+            && !cfs_quorate(api_cfs(call, NULL), NULL)) {
+            return q_json_bool(row, "enabled", enabled);
+        }
+    }
+    return enabled;
+}
+
 static JsonNode *
 status_run(ApiCall *call, const void *data, GError **error)
 {
@@ -31,10 +48,9 @@ status_run(ApiCall *call, const void *data, GError **error)
     if (nodes == NULL) {
         return NULL;
     }
-    g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
     JsonObject *response = json_object_new();
     json_object_set_string_member(response, "node", call->node);
-    json_object_set_int_member(response, "enabled", ruleset->enabled);
+    json_object_set_int_member(response, "enabled", is_enabled(call, inputs, nodes));
     json_object_set_array_member(response, "nodes", nodes);
     return q_json_node_object(response);
 }

@@ -3,13 +3,15 @@
 #include <malloc.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/cluster_paths.h"
 #include "firewall/core/devices.h"
 #include "firewall/daemon/adopt.h"
 #include "firewall/daemon/enforcer.h"
+#include "firewall/daemon/file_watch.h"
 #include "firewall/daemon/good.h"
 #include "firewall/daemon/host.h"
 #include "firewall/daemon/lockout.h"
-#include "firewall/daemon/resolver_watch.h"
+#include "firewall/daemon/saved_files.h"
 #include "firewall/daemon/status.h"
 #include "firewall/load.h"
 #include "firewall/load_sdn.h"
@@ -32,6 +34,8 @@ enum {
     ADOPT_RETRY_MS = 1000,
     TRIM_DELAY_MS = 500,
     EXPIRY_MAX_S = 3600,
+    RESOLVER_POLL_S = 10,
+    COROSYNC_POLL_S = 1,
 };
 
 typedef struct {
@@ -39,7 +43,8 @@ typedef struct {
     FwEnforcer *enforcer;
     FwGood *good;
     FwLockout *lockout;
-    FwResolverWatch *resolver;
+    FwFileWatch *resolver, *corosync;
+    FwSavedFiles *saved;
     FwStatus *status;
 
     FwInputs *inputs;      /* NULL until the files have been read */
@@ -73,6 +78,7 @@ state_of(const Firewall *firewall)
         .stopped = firewall->stopped,
         .behind = firewall->stale || firewall->inputs == NULL
                   || fw_enforcer_is_loading(firewall->enforcer, 0),
+        .uses_saved_files = fw_saved_files_in_use(firewall->saved),
         .failure = firewall->failure,
         .unfiltered = firewall->unfiltered,
         .off_by_error = firewall->off_by_error,
@@ -175,7 +181,7 @@ on_event(FwEvent event, gpointer data)
 }
 
 static void
-on_resolver_changed(gpointer firewall)
+on_host_file_changed(gpointer firewall)
 {
     on_event(FW_EVENT_ADDRESSES, firewall);
 }
@@ -269,7 +275,7 @@ schedule_adoption(Firewall *firewall)
 static bool
 load_all(Firewall *firewall, GError **error)
 {
-    FwInputs *inputs = fw_load(firewall->cfs, error);
+    FwInputs *inputs = fw_saved_files_load(firewall->saved, error);
 
     if (inputs == NULL) {
         return false;
@@ -438,6 +444,28 @@ find_off_by_error(const FwInputs *inputs, const FwRuleset *ruleset)
     return NULL;
 }
 
+static void
+watch_host_files(Firewall *firewall, bool filtering)
+{
+    const GPtrArray *flows = firewall->inputs->flows;
+    bool has_dnsmasq = false;
+
+    for (guint i = 0; i < flows->len; i++) {
+        const Flow *flow = flows->pdata[i];
+
+        has_dnsmasq = has_dnsmasq || (flow->kind == FLOW_SDN && flow->device != NULL);
+    }
+    fw_file_watch_enable(firewall->resolver, filtering && has_dnsmasq);
+    /* With quorum, a new corosync.conf arrives through /etc/pve. */
+    fw_file_watch_enable(firewall->corosync, filtering && !firewall->quorate);
+}
+
+static bool
+may_write_good(const Firewall *firewall)
+{
+    return firewall->quorate && !fw_saved_files_in_use(firewall->saved);
+}
+
 static bool
 apply(Firewall *firewall, GError **error)
 {
@@ -453,7 +481,8 @@ apply(Firewall *firewall, GError **error)
     }
     /* First, so that whatever has been in force is kept when the file breaks. */
     fw_good_note(firewall->good, ruleset);
-    fw_good_update(firewall->good, firewall->quorate ? firewall->inputs : NULL);
+    fw_good_update(firewall->good, may_write_good(firewall) ? firewall->inputs : NULL);
+    fw_saved_files_update(firewall->saved, firewall->inputs);
 
     done = done
            && (wanted ? fw_enforcer_apply(firewall->enforcer, ruleset, firewall->replace, error)
@@ -469,8 +498,10 @@ apply(Firewall *firewall, GError **error)
         fw_enforcer_save(firewall->enforcer, ruleset);
     }
     fw_status_note(firewall->status, ruleset, fw_enforcer_missing_helpers(firewall->enforcer));
-    fw_lockout_check(firewall->lockout, firewall->inputs, ruleset);
-    fw_resolver_watch_update(firewall->resolver, wanted ? firewall->inputs : NULL);
+    if (!fw_saved_files_in_use(firewall->saved)) {
+        fw_lockout_check(firewall->lockout, firewall->inputs, ruleset);
+    }
+    watch_host_files(firewall, wanted);
     schedule_expiry(firewall, ruleset->expires_at_s);
     if (firewall->trim_source == 0) {
         firewall->trim_source = g_timeout_add(TRIM_DELAY_MS, on_trim, firewall);
@@ -551,6 +582,7 @@ on_changed(gpointer data, const NetdChange *change)
 
     firewall->quorate = change->quorate;
     firewall->stale = firewall->stale || all || firewall->inputs == NULL
+                      || fw_saved_files_in_use(firewall->saved)
                       || !load_paths(firewall, change->paths, NULL);
     firewall->old_facts |= quorum_changed;
     if (firewall->stale || firewall->dirty
@@ -561,7 +593,8 @@ on_changed(gpointer data, const NetdChange *change)
         refresh(firewall);
     }
     /* The inputs must be those that the last ruleset was compiled from. */
-    fw_good_update(firewall->good, firewall->quorate && !firewall->stale ? firewall->inputs : NULL);
+    fw_good_update(firewall->good,
+                   may_write_good(firewall) && !firewall->stale ? firewall->inputs : NULL);
     if (all) {
         publish(firewall, true);
     }
@@ -784,7 +817,11 @@ on_start(CfsClient *cfs)
     firewall->left_out = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     firewall->good = fw_good_new(cfs);
     firewall->lockout = fw_lockout_new(cfs);
-    firewall->resolver = fw_resolver_watch_new(on_resolver_changed, firewall);
+    firewall->resolver =
+        fw_file_watch_new("/etc/resolv.conf", RESOLVER_POLL_S, on_host_file_changed, firewall);
+    firewall->corosync =
+        fw_file_watch_new(COROSYNC_CONF_FILE, COROSYNC_POLL_S, on_host_file_changed, firewall);
+    firewall->saved = fw_saved_files_new(cfs);
     firewall->status = fw_status_new(cfs);
     firewall->stopped = access(STOPPED_FILE, F_OK) == 0;
     bring_kernel_up_to_date(firewall);
@@ -803,7 +840,9 @@ on_stop(gpointer data)
     fw_enforcer_free(firewall->enforcer);
     fw_good_free(firewall->good);
     fw_lockout_free(firewall->lockout);
-    fw_resolver_watch_free(firewall->resolver);
+    fw_file_watch_free(firewall->resolver);
+    fw_file_watch_free(firewall->corosync);
+    fw_saved_files_free(firewall->saved);
     fw_status_free(firewall->status);
     fw_inputs_free(firewall->inputs);
     fw_ruleset_free(firewall->for_probes);

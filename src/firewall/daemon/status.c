@@ -8,6 +8,10 @@
 #include "netd/firewall_client.h"
 #include "sys/log.h"
 
+#define USES_SAVED_FILES                                                                           \
+    "/etc/pve lacks its last changes until this node has quorum, so the firewall uses the files "  \
+    "that it has saved"
+
 enum {
     ROW_BYTES_MAX = 28 * 1024, /* a status key holds 32 KiB */
     LOGGED_MAX = 10,           /* of the new errors of one change */
@@ -187,7 +191,8 @@ static JsonArray *
 errors_json(const FwStatus *status, const FwNodeState *state)
 {
     JsonArray *errors = json_array_new();
-    const char *own[] = { state->failure, state->unfiltered };
+    const char *own[] = { state->failure, state->unfiltered,
+                          state->uses_saved_files ? USES_SAVED_FILES : NULL };
     size_t bytes = 0;
 
     for (size_t i = 0; i < G_N_ELEMENTS(own); i++) {
@@ -212,11 +217,12 @@ JsonObject *
 fw_status_row(const FwStatus *status, const FwNodeState *state)
 {
     JsonObject *row = json_object_new();
+    bool behind = state->behind || state->uses_saved_files || state->unfiltered != NULL;
 
     json_object_set_string_member(row, "status",
                                   state->stopped                                      ? "stopped"
                                   : state->failure != NULL || status->errors->len > 0 ? "error"
-                                  : state->behind || state->unfiltered != NULL        ? "behind"
+                                  : behind                                            ? "behind"
                                                                                       : "current");
     json_object_set_int_member(row, "enabled", state->enabled);
     json_object_set_int_member(row, "applied", (int64_t)state->applied);

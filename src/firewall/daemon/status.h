@@ -9,6 +9,7 @@ typedef struct FwStatus FwStatus;
 typedef struct {
     bool enabled, stopped;
     bool behind;              /* the files could not be read, or rules are being loaded */
+    bool uses_saved_files;    /* see saved_files.h */
     const char *failure;      /* (nullable): why the kernel does not have the rules */
     const char *unfiltered;   /* (nullable): why a running VM is not filtered yet */
     const char *off_by_error; /* (nullable): cluster.fw seems to enable it, but is broken */
