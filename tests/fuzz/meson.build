@@ -6,6 +6,7 @@ fuzz_deps = {
   'config': [cfs_dep, cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
   'firewall': [firewall_core_dep],
   'login': [access_core_dep],
+  'seal': [cluster_pki_dep],
   'notify': [notify_core_dep],
   'backup': [backup_core_dep],
   'storage': [storage_core_dep],
