@@ -17,6 +17,7 @@
 #include "http/forward.h"
 #include "http/gzip.h"
 #include "http/key_upkeep.h"
+#include "http/rejoin.h"
 #include "http/call_priv.h"
 #include "http/server.h"
 #include "http/splice.h"
@@ -412,13 +413,9 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
 
     if (cfs == NULL || !cfs_quorate(cfs, NULL)) {
-        if (cfs != NULL) {
-            http_rejoin_step(&apid->rejoin, cfs, apid->node);
-        }
         g_task_return_boolean(task, FALSE);
         return;
     }
-    apid->rejoin = (HttpRejoin){ 0 };
     if (!cluster_certs_ensure(cfs, apid->node, NULL, &error)) {
         q_warn("certificates: %s", error->message);
         if (error->code != Q_ERROR_INVALID) { /* that lasts, so an early retry would not help */
@@ -433,7 +430,6 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     } else if (error != NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
         q_warn("cannot rotate the ticket key: %s", error->message);
     }
-    http_rejoin_offer(cfs, apid->node);
     g_task_return_boolean(task, TRUE);
 }
 
@@ -501,6 +497,7 @@ http_apid_main(void)
     }
     on_house_time(&apid);
     http_key_upkeep_start(apid.node);
+    http_rejoin_start(apid.node);
     q_notify("READY=1");
     return q_loop_run();
 }

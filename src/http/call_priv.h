@@ -5,7 +5,6 @@
 #include "http/callers.h"
 #include "http/identity.h"
 #include "http/kept.h"
-#include "http/rejoin.h"
 #include "http/server.h"
 #include "http/shared.h"
 
@@ -26,7 +25,6 @@ typedef struct {
     ClusterView *view;
     HttpShared *shared;
     ClusterUpkeep *upkeep; /* of the house's thread alone */
-    HttpRejoin rejoin;     /* likewise */
 } Apid;
 
 /* One call on its way through a thread. */

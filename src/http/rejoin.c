@@ -1,187 +1,222 @@
 #include "http/rejoin.h"
-#include <string.h>
 #include "cfs/client/queries.h"
-#include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
-#include "cluster/host_address.h"
-#include "cluster/link_flaps.h"
-#include "cluster/seal.h"
 #include "http/forward.h"
-#include "ops/cluster/member_secret.h"
+#include "http/upkeep.h"
+#include "ops/cluster/hosts.h"
 #include "ops/cluster/missed_conf.h"
 #include "ops/cluster/tree.h"
 #include "sys/clock.h"
-#include "sys/file.h"
 #include "sys/log.h"
 
 #define SEALED_CONF_PATH "/cluster/config/sealed-conf"
 
+/* Pauses between contacts with one address. */
 enum {
-    EXITED_PAUSE_MS = 3000,
-    RUNNING_PAUSE_MS = 30000, /* most often a partition; or the old file has no link that works */
-    CONF_MAX_BYTES = 1024 * 1024,
+    SILENT_MS = 400, /* without quorum, and without a response */
+    REPEAT_MS = 10000,
+    OFFER_MS = 60000,
+    STEP_MS = 500,
 };
 
-static const char *
-text_of(JsonNode *response)
+/* One address of a peer. Each has its own thread, so that dead peers delay nothing. */
+typedef struct {
+    const char *node;
+    char *peer, *address;
+    int silent_ms;          /* the pause if it does not respond */
+    char *refusal;          /* the last one that was logged */
+    _Atomic int64_t due_ms; /* G_MAXINT64 while the thread is running */
+} Contact;
+
+typedef struct {
+    const char *node;
+    GHashTable *contacts; /* "PEER ADDRESS" -> Contact; never freed */
+} Rejoin;
+
+typedef enum { PEER_SILENT, PEER_RESPONDED, PEER_MAY_BE_BEHIND } PeerState;
+
+/* ------------------------------------------------------------------ in a contact's thread */
+
+/* A peer of an earlier release needs a ticket, and sends the file unencrypted. */
+static char *
+request_text(const Contact *contact, const char *proof, GError **error)
 {
+    g_autofree char *old_path = g_strdup_printf("/nodes/%s/corosync-conf", contact->peer);
+    g_autoptr(JsonObject) parameters = q_json_with_string("node", contact->node);
+
+    q_json_set_optional(parameters, "proof", proof);
+    g_autoptr(JsonNode) response =
+        proof != NULL
+            ? http_forward_unverified(contact->node, contact->peer, contact->address, API_GET,
+                                      SEALED_CONF_PATH, parameters, error)
+            : http_forward_get_at(contact->node, contact->peer, contact->address, old_path, error);
+
     return response != NULL && json_node_get_value_type(response) == G_TYPE_STRING
-               ? json_node_get_string(response)
+               ? json_node_dup_string(response)
                : NULL;
 }
 
-/* The ticket key changes daily and when a node leaves, and the peer may have a new certificate. */
-static char *
-request_sealed(CfsClient *cfs, const char *node, const char *peer, const char *address,
-               GError **error)
+static void
+log_refusal(Contact *contact, const GError *refusal)
 {
-    g_autofree char *secret = member_secret_read(cfs, node, NULL);
-
-    if (secret == NULL) {
-        return NULL;
+    if (refusal != NULL && g_strcmp0(contact->refusal, refusal->message) != 0) {
+        q_warn("cannot rejoin with the corosync.conf of node '%s': %s", contact->peer,
+               refusal->message);
+        g_free(contact->refusal);
+        contact->refusal = g_strdup(refusal->message);
     }
-    g_autofree char *proof = seal_proof(secret);
-    g_autoptr(JsonObject) parameters = q_json_with_string("node", node);
-
-    json_object_set_string_member(parameters, "proof", proof);
-    g_autoptr(JsonNode) response =
-        http_forward_unverified(node, peer, address, API_GET, SEALED_CONF_PATH, parameters, error);
-    const char *sealed = text_of(response);
-
-    return sealed != NULL ? seal_open(secret, sealed) : NULL;
 }
 
-/* For a cluster with nodes of an earlier release. */
-static char *
-request_with_ticket(const char *node, const char *peer, const char *address)
+static PeerState
+request_conf(Contact *contact, CfsClient *cfs)
 {
-    g_autofree char *path = g_strdup_printf("/nodes/%s/corosync-conf", peer);
-    g_autoptr(JsonNode) response = http_forward_get_at(node, peer, address, path, NULL);
+    g_autoptr(GError) why = NULL, refusal = NULL;
+    g_autofree char *proof = missed_conf_proof(cfs, contact->node);
+    g_autofree char *text = proof != NULL ? request_text(contact, proof, &why) : NULL;
+    bool is_behind = false;
 
-    return g_strdup(text_of(response));
+    if (text != NULL) {
+        missed_conf_take(cfs, contact->node, text, &is_behind, &refusal);
+    } else if (why == NULL || why->code == Q_ERROR_UNSUPPORTED
+               || why->code == Q_ERROR_UNAUTHENTICATED) {
+        text = request_text(contact, NULL, NULL);
+        if (text != NULL) {
+            missed_conf_install(cfs, contact->node, text, &refusal);
+        }
+    } else {
+        return why->code == Q_ERROR_DENIED ? PEER_MAY_BE_BEHIND : PEER_SILENT;
+    }
+    log_refusal(contact, refusal);
+    return is_behind ? PEER_MAY_BE_BEHIND : PEER_RESPONDED;
 }
 
-/* Returns: (transfer full): the committed corosync.conf of @peer; NULL if it does not respond */
-static char *
-request_conf(CfsClient *cfs, const char *node, const CorosyncNode *peer)
+/* The peer may know none of today's nodes. */
+static void
+offer_conf(const Contact *contact, CfsClient *cfs)
 {
-    char *text = NULL;
+    g_autofree char *sealed = missed_conf_seal(cfs, contact->peer, NULL, NULL);
 
-    for (int link = 0; link < COROSYNC_LINKS && text == NULL; link++) {
-        g_autofree char *address =
-            peer->addr[link] != NULL ? host_address_of(peer->addr[link], NULL) : NULL;
-        g_autoptr(GError) why = NULL;
-
-        if (address == NULL) {
-            continue;
-        }
-        text = request_sealed(cfs, node, peer->name, address, &why);
-        if (text == NULL && !g_error_matches(why, Q_ERROR, Q_ERROR_UNREACHABLE)) {
-            text = request_with_ticket(node, peer->name, address);
-        }
+    if (sealed != NULL) {
+        g_autoptr(JsonObject) parameters = q_json_with_string("sealed", sealed);
+        g_autoptr(JsonNode) response =
+            http_forward_unverified(contact->node, contact->peer, contact->address, API_PUT,
+                                    SEALED_CONF_PATH, parameters, NULL);
     }
-    return text;
+}
+
+static gpointer
+exchange_conf(gpointer data)
+{
+    Contact *contact = data;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
+    bool is_quorate = cfs != NULL && cfs_quorate(cfs, NULL);
+    PeerState state = cfs == NULL  ? PEER_SILENT
+                      : is_quorate ? PEER_MAY_BE_BEHIND
+                                   : request_conf(contact, cfs);
+
+    if (state == PEER_MAY_BE_BEHIND) {
+        offer_conf(contact, cfs);
+    }
+    /* With quorum, step() is rare. A loss of quorum must find the contact due. */
+    contact->due_ms = q_clock_mono_ms()
+                      + (is_quorate                ? 0
+                         : state == PEER_SILENT    ? contact->silent_ms
+                         : state == PEER_RESPONDED ? REPEAT_MS
+                                                   : OFFER_MS);
+    return NULL;
+}
+
+/* ------------------------------------------------------------------ whom to contact */
+
+static void
+contact_if_due(Rejoin *rejoin, const char *peer, const char *address, int silent_ms)
+{
+    g_autofree char *key = g_strdup_printf("%s %s", peer, address);
+    Contact *contact = g_hash_table_lookup(rejoin->contacts, key);
+
+    if (contact == NULL) {
+        contact = g_new0(Contact, 1);
+        contact->node = rejoin->node;
+        contact->peer = g_strdup(peer);
+        contact->address = g_strdup(address);
+        contact->silent_ms = silent_ms;
+        g_hash_table_insert(rejoin->contacts, g_steal_pointer(&key), contact);
+    }
+    if (contact->due_ms <= q_clock_mono_ms()) {
+        contact->due_ms = G_MAXINT64;
+        g_thread_unref(g_thread_new("rejoin", exchange_conf, contact));
+    }
 }
 
 static void
-check_peers(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
+contact_peer(Rejoin *rejoin, CfsClient *cfs, const CorosyncNode *peer)
 {
-    g_autofree char *own_text = q_file_read(COROSYNC_CONF_FILE, CONF_MAX_BYTES, NULL, NULL);
-    g_autoptr(CorosyncConf) own = own_text != NULL ? corosync_conf_parse(own_text, NULL) : NULL;
-
-    if (own == NULL || !corosync_conf_node(own, node, NULL)) {
-        return;
-    }
-    g_autoptr(GArray) peers = corosync_conf_nodes(own);
-    for (guint i = 0; i < peers->len && !cfs_quorate(cfs, NULL); i++) {
-        const CorosyncNode *peer = &g_array_index(peers, CorosyncNode, i);
-        g_autofree char *text =
-            strcmp(peer->name, node) != 0 ? request_conf(cfs, node, peer) : NULL;
-        g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
-        g_autoptr(GError) error = NULL;
-
-        if (conf == NULL || corosync_conf_version(conf) <= corosync_conf_version(own)) {
-            continue;
-        }
-        if (cluster_install_missed_conf(cfs, node, text, &error)) {
-            return;
-        }
-        if (rejoin->refused != corosync_conf_version(conf)) {
-            rejoin->refused = corosync_conf_version(conf);
-            q_warn("cannot rejoin with the newer corosync.conf of node '%s': %s", peer->name,
-                   error->message);
+    for (int link = 0; link < COROSYNC_LINKS; link++) {
+        if (peer->addr[link] != NULL) {
+            contact_if_due(rejoin, peer->name, peer->addr[link], SILENT_MS);
         }
     }
+    /* Its firewall admits a node that it does not know only from the management network. */
+    g_autofree char *address = cfs_node_address(cfs, peer->name);
+    if (address != NULL) {
+        contact_if_due(rejoin, peer->name, address, REPEAT_MS);
+    }
+    contact_if_due(rejoin, peer->name, peer->name, REPEAT_MS);
 }
 
 static bool
-corosync_runs(void)
+is_first_online(const GArray *peers, GHashTable *online, const char *node)
 {
-    g_autoptr(GArray) peers = link_peers_read();
+    for (guint i = 0; i < peers->len; i++) {
+        const char *name = g_array_index(peers, CorosyncNode, i).name;
 
-    return peers->len > 0;
-}
-
-void
-http_rejoin_step(HttpRejoin *rejoin, CfsClient *cfs, const char *node)
-{
-    int64_t now_ms = q_clock_mono_ms();
-
-    if (rejoin->checked_ms == 0) {
-        rejoin->checked_ms = now_ms;
-    }
-    int64_t pause_ms = now_ms - rejoin->checked_ms;
-    if (pause_ms >= RUNNING_PAUSE_MS || (pause_ms >= EXITED_PAUSE_MS && !corosync_runs())) {
-        check_peers(rejoin, cfs, node);
-        rejoin->checked_ms = q_clock_mono_ms();
-    }
-}
-
-static void
-offer_conf(CfsClient *cfs, const char *node, const CorosyncNode *peer, const char *text)
-{
-    g_autofree char *secret = member_secret_read(cfs, peer->name, NULL);
-    g_autofree char *sealed = secret != NULL ? seal_text(secret, text, NULL) : NULL;
-
-    for (int link = 0; sealed != NULL && link < COROSYNC_LINKS; link++) {
-        if (peer->addr[link] == NULL) {
-            continue;
-        }
-        g_autoptr(JsonObject) parameters = q_json_with_string("sealed", sealed);
-        g_autoptr(GError) why = NULL;
-        g_autoptr(JsonNode) response = http_forward_unverified(
-            node, peer->name, peer->addr[link], API_PUT, SEALED_CONF_PATH, parameters, &why);
-
-        if (!g_error_matches(why, Q_ERROR, Q_ERROR_UNREACHABLE)) {
-            return;
+        if (g_hash_table_contains(online, name)) {
+            return g_str_equal(name, node);
         }
     }
+    return false;
 }
 
-void
-http_rejoin_offer(CfsClient *cfs, const char *node)
+static int
+step(gpointer data)
 {
-    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
+    Rejoin *rejoin = data;
+    g_autoptr(GError) error = NULL;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
+    g_autofree char *text = cfs != NULL ? missed_conf_newest(cfs, NULL) : NULL;
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
 
-    if (conf == NULL) {
-        return;
+    if (conf == NULL || !corosync_conf_node(conf, rejoin->node, NULL)) {
+        return text != NULL ? OFFER_MS : SILENT_MS;
     }
+    g_autofree char *hosts = cluster_hosts_read(cfs, rejoin->node);
+    if (cluster_exclude_if_replaced(rejoin->node, hosts)) {
+        return REPEAT_MS;
+    }
+    bool is_quorate = cfs_quorate(cfs, NULL);
     g_autoptr(GArray) peers = corosync_conf_nodes(conf);
     g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
-    const char *sender = NULL;
+    bool may_send = !is_quorate || is_first_online(peers, online, rejoin->node);
 
-    for (guint i = 0; i < peers->len && sender == NULL; i++) {
-        const char *name = g_array_index(peers, CorosyncNode, i).name;
-        sender = g_hash_table_contains(online, name) ? name : NULL;
-    }
-    for (guint i = 0; g_strcmp0(sender, node) == 0 && i < peers->len; i++) {
+    for (guint i = 0; may_send && i < peers->len; i++) {
         const CorosyncNode *peer = &g_array_index(peers, CorosyncNode, i);
-        g_autofree char *text = g_hash_table_contains(online, peer->name)
-                                    ? NULL
-                                    : cfs_read(cfs, CLUSTER_CONF_PATH, NULL, NULL, NULL);
 
-        if (text != NULL) {
-            offer_conf(cfs, node, peer, text);
+        if (!g_str_equal(peer->name, rejoin->node) && !g_hash_table_contains(online, peer->name)) {
+            contact_peer(rejoin, cfs, peer);
         }
     }
+    if (is_quorate && *hosts == '\0' && !cluster_hosts_ensure(cfs, rejoin->node, &error)) {
+        q_warn("cannot record this host's ID: %s", error->message);
+    }
+    return is_quorate ? OFFER_MS : STEP_MS;
+}
+
+void
+http_rejoin_start(const char *node)
+{
+    Rejoin *rejoin = g_new0(Rejoin, 1);
+
+    rejoin->node = node;
+    rejoin->contacts = g_hash_table_new(g_str_hash, g_str_equal);
+    http_upkeep_start(CLUSTER_CONF_PATH, step, rejoin);
 }

@@ -86,6 +86,18 @@ q_service_restart(const char *name, GError **error)
     return request("restart", name, error);
 }
 
+void
+q_service_kill(const char *name)
+{
+    if (q_service_has_systemd()) {
+        const char *argv[] = { "systemctl", "kill", "--signal=KILL", name, NULL };
+        Q_BEST_EFFORT(
+            q_run_ok(argv, &(QRunOptions){ .timeout_ms = REQUEST_TIMEOUT_S * 1000 }, NULL, NULL));
+    } else {
+        g_free(ask_lab("kill", name, NULL));
+    }
+}
+
 bool
 q_service_reload(const char *name, GError **error)
 {

@@ -12,7 +12,8 @@ bool q_service_start(const char *name, GError **error);
 bool q_service_stop(const char *name, GError **error);
 bool q_service_restart(const char *name, GError **error);
 bool q_service_reload(const char *name, GError **error); /* or restart, where that is not known */
-bool q_service_running(const char *name);                /* false also if nobody can tell */
+void q_service_kill(const char *name);    /* SIGKILL, if it runs; its unit may start it again */
+bool q_service_running(const char *name); /* false also if nobody can tell */
 bool q_service_has_systemd(void);
 
 /**

@@ -174,9 +174,8 @@ def store_package():
 
 
 def member_proof(node):
-    """What a member shows to get corosync.conf: a hash of its key and its join ID."""
-    files = [Path("/etc/pve/nodes", node, name) for name in ("pve-ssl.key", "priv/join-id")]
-    return hmac.new(b"".join(file.read_bytes() for file in files if file.exists()), b"proof", "sha256").hexdigest()
+    """What a member shows to get corosync.conf: an HMAC with its key."""
+    return hmac.new(Path("/etc/pve/nodes", node, "pve-ssl.key").read_bytes(), b"proof", "sha256").hexdigest()
 
 
 def read_everything(api):

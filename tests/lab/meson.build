@@ -22,7 +22,7 @@ shared_labs = {
     'rooms-short', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
-  'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
+  'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'rejoin-short', 'replace-short'],
 }
 foreach name, words : shared_labs
   test(name, find_program('shared-lab'), args: [meson.project_build_root(), words], suite: 'lab', priority: 2, timeout: 1200)
@@ -77,7 +77,7 @@ more_lab_tests = [
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal', 'key-rotation',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'forced-recovery-sync', 'start-waits', 'replica-locks', 'replica-edits',
   'corrupt-disk', 'corrupt-disk-shared', 'migrate-unconfirmed', 'shutdown-overlap', 'shutdown-migrations',
-  'join-during-requests', 'join-reload', 'replication-resync',
+  'join-during-requests', 'join-reload', 'missed-join', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
   'discards-during-copy', 'replication-discards', 'replication-durability', 'replication-zfs-replay',
   'rolling-update-guards', 'update-package', 'report', 'migrate-firmware',

@@ -58,15 +58,26 @@ same "$(conf) $(key)" "$before $old_key" "its undo restores the entry, and the k
 lab power on node3 && within 120 lab_is_whole; ok "the old host can still return"
 
 lab power off node3
+system_disk=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node3/disk
+state=(etc-corosync var-lib-pve-cluster var-lib-quorate)
+save_host() { tar -C "$system_disk" -cf "$system_disk.$1.tar" "${state[@]}"; }
+boot_host() { lab power off node3 && lab reinstall node3 && tar -C "$system_disk" -xf "$system_disk.$1.tar" && lab power on node3; }
+save_host old
 lab reinstall node3 && lab power on node3 && within 90 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem
 is "$(join)" "*use --replace 1*exit [!0]*" "a reinstalled host needs --replace"
 soon 30 "*can be replaced*exit 0" "which has a dry run" join --replace 1 --dry-run 1
 same "$(on node3 ls /etc/corosync)$(key)" "$old_key" "that changes nothing"
-join_id=$(on node1 cat /etc/pve/nodes/node3/priv/join-id)
 is "$(join --replace 1)" "*successfully added*exit 0" "it takes the old place, with the same token"
 same "$(conf)" "$before" "with the same entry"
 isnt "$(key)" "$old_key" "and a new ticket key"
-isnt "$(on node1 cat /etc/pve/nodes/node3/priv/join-id)" "$join_id" "and a new join ID"
+
+# --- the replaced host returns ----------------------------------------------------------------------
+is_excluded() { on node3 sh -c '! test -e /etc/corosync/authkey && ! pgrep -x corosync' > /dev/null; }
+within 120 lab_is_whole && caught_up node3 && lab power off node3 && save_host new && boot_host old
+within 120 is_excluded; ok "the old host stops its Corosync"
+lab power off node3 && lab power on node3 && within 120 node_has_booted node3 && during 5 eval '! node_is_quorate node3' && within 60 is_excluded
+ok "also after a reboot"
+boot_host new && within 120 lab_is_whole && within 60 on node3 touch /etc/pve/from-successor; ok "its successor returns"
 
 # --- leave ------------------------------------------------------------------------------------------
 old_key=$(key)

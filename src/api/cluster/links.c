@@ -1,11 +1,9 @@
 #include "api/cluster/config_priv.h"
 #include "cfs/client/queries.h"
-#include "ops/cluster/member_secret.h"
 #include "ops/cluster/missed_conf.h"
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/link_report.h"
-#include "cluster/seal.h"
 #include "sys/clock.h"
 
 /* ------------------------------------------------------------------ GET /cluster/links */
@@ -139,8 +137,7 @@ static JsonNode *
 corosync_conf_run(ApiCall *call, const void *args, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autofree char *text =
-        cfs != NULL ? cfs_read_or_empty(cfs, "corosync.conf", NULL, error) : NULL;
+    g_autofree char *text = cfs != NULL ? missed_conf_newest(cfs, error) : NULL;
 
     return text != NULL ? q_json_node_string(text) : NULL;
 }
@@ -165,7 +162,7 @@ typedef struct {
 static const ApiParam sealed_conf_params[] = {
     API_PARAM(SealedConfArgs, node, API_STRING, .max_length = 63, .doc = "Name of the member."),
     API_PARAM(SealedConfArgs, proof, API_STRING, .max_length = 64,
-              .doc = "A hash of the member's secret."),
+              .doc = "An HMAC with the member's private key."),
     { 0 },
 };
 
@@ -175,7 +172,7 @@ sealed_conf_run(ApiCall *call, const void *data, GError **error)
     const SealedConfArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autofree char *sealed =
-        cfs != NULL ? member_secret_seal_conf(cfs, args->node, args->proof, error) : NULL;
+        cfs != NULL ? missed_conf_seal(cfs, args->node, args->proof, error) : NULL;
 
     return sealed != NULL ? q_json_node_string(sealed) : NULL;
 }
@@ -188,13 +185,12 @@ const ApiMethod api_cluster_config_sealed_conf = {
     .returns = API_STRING,
     .access = "world",
     .as_root = true,
-    .since = 5,
     .run = sealed_conf_run,
 };
 
 static const ApiParam take_conf_params[] = {
     API_PARAM(SealedConfArgs, sealed, API_STRING, .secret = true, .max_length = 256 * 1024,
-              .doc = "corosync.conf, encrypted with this node's secret."),
+              .doc = "corosync.conf, encrypted with this node's private key."),
     { 0 },
 };
 
@@ -204,16 +200,9 @@ take_conf_run(ApiCall *call, const void *data, GError **error)
     const SealedConfArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
 
-    if (cfs == NULL) {
-        return NULL;
-    }
-    g_autofree char *secret = member_secret_read(cfs, call->node, NULL);
-    g_autofree char *text = secret != NULL ? seal_open(secret, args->sealed) : NULL;
-    if (text == NULL) {
-        q_set_error(error, Q_ERROR_DENIED, "the file is not encrypted with this node's secret");
-        return NULL;
-    }
-    return cluster_install_missed_conf(cfs, call->node, text, error) ? q_json_node_null() : NULL;
+    return cfs != NULL && missed_conf_take(cfs, call->node, args->sealed, NULL, error)
+               ? q_json_node_null()
+               : NULL;
 }
 
 const ApiMethod api_cluster_config_take_conf = {
@@ -223,7 +212,6 @@ const ApiMethod api_cluster_config_take_conf = {
     .params = take_conf_params,
     .access = "world",
     .as_root = true,
-    .since = 5,
     .run = take_conf_run,
 };
 

@@ -316,6 +316,7 @@ cfs_quorum_json(CfsDaemon *daemon, bool relayed)
     const Replica *replica = cfs_host_replica(daemon->host);
     ReplicaQuorum quorum = replica_quorum(replica);
     g_autofree char *disk = cfs_host_disk_error(daemon->host);
+    g_autofree char *lineage = g_strdup_printf("%" G_GINT64_MODIFIER "x", replica_lineage(replica));
     JsonObject *ok = json_object_new();
 
     json_object_set_boolean_member(ok, "quorate", quorum.state == QUORUM_YES || relayed);
@@ -325,6 +326,7 @@ cfs_quorum_json(CfsDaemon *daemon, bool relayed)
     json_object_set_int_member(ok, "sequence", quorum.sequence);
     json_object_set_string_member(ok, "why", quorum.why);
     json_object_set_int_member(ok, "cluster_version", replica_cluster_version(replica));
+    json_object_set_string_member(ok, "lineage", lineage);
     json_object_set_array_member(ok, "voters", voters_json(replica));
     json_object_set_object_member(ok, "witness", cfs_witness_json(replica));
     q_json_set_optional(ok, "disk", disk);

@@ -5,7 +5,7 @@
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "ops/cluster/delete.h"
-#include "ops/cluster/member_secret.h"
+#include "ops/cluster/hosts.h"
 #include "ops/cluster/replace.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
@@ -359,10 +359,10 @@ vote_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     if (!join_pending_get(text, node, &pending))
         return q_set_error(error, Q_ERROR_NOT_FOUND,
                            "the cluster no longer has a pending join of '%s'", node);
-    /* With the old ticket key or secret, a replaced host could fetch corosync.conf and return. */
+    /* With the old ticket key, a replaced host could fetch corosync.conf and return. */
     g_autofree char *previous = join_pending_field(text, node, JOIN_PENDING_REPLACES);
     if ((previous != NULL && !keys_replace(txn, error))
-        || !member_secret_renew(cfs, txn, node, error))
+        || !cluster_hosts_append(cfs, txn, node, error))
         return false;
     g_autofree char *left = join_pending_remove(text, node);
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);

@@ -1,32 +1,56 @@
 #include "ops/cluster/missed_conf.h"
 #include <string.h>
+#include "access/core/ticket.h"
+#include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/seal.h"
+#include "ops/cluster/hosts.h"
+#include "ops/cluster/tree.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/service.h"
 
-enum { CONF_MAX_BYTES = 1024 * 1024 };
-
-static bool
-is_newer(const char *text, const char *present)
+static int64_t
+version_of(const char *text)
 {
-    g_autoptr(CorosyncConf) offered = corosync_conf_parse(text, NULL);
-    g_autoptr(CorosyncConf) own = corosync_conf_parse(present, NULL);
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
 
-    return offered != NULL && own != NULL
-           && corosync_conf_version(offered) > corosync_conf_version(own);
+    return conf != NULL ? corosync_conf_version(conf) : 0;
+}
+
+char *
+missed_conf_newest(CfsClient *cfs, GError **error)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, CLUSTER_CONF_PATH, NULL, error);
+
+    if (text == NULL || *text == '\0' || cfs_quorate(cfs, NULL)) {
+        return g_steal_pointer(&text);
+    }
+    g_autofree char *local = q_file_read_or_empty(COROSYNC_CONF_FILE);
+    return version_of(local) > version_of(text) ? g_steal_pointer(&local) : g_steal_pointer(&text);
+}
+
+/* ------------------------------------------------------------------ installing */
+
+/* cfsd installs the file in /etc/pve itself, or has a reason not to. */
+static bool
+is_missed(CfsClient *cfs, const char *text)
+{
+    g_autofree char *newest = missed_conf_newest(cfs, NULL);
+
+    return newest != NULL && *newest != '\0' && version_of(text) > version_of(newest)
+           && !cfs_quorate(cfs, NULL);
 }
 
 bool
-cluster_install_missed_conf(CfsClient *cfs, const char *node, const char *text, GError **error)
+missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError **error)
 {
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
-    g_autofree char *present =
-        lock != NULL ? q_file_read(COROSYNC_CONF_FILE, CONF_MAX_BYTES, NULL, NULL) : NULL;
+    g_autoptr(QFileLock) lock = is_missed(cfs, text) ? q_file_lock(PVECM_LOCK_FILE, 0, NULL) : NULL;
+    g_autofree char *present = q_file_read_or_empty(COROSYNC_CONF_FILE);
 
-    /* A join or leave is under way, or cfsd has the file by now. */
-    if (present == NULL || !is_newer(text, present) || cfs_quorate(cfs, NULL)) {
+    /* A join or leave is under way, or the file has arrived by another way. */
+    if (lock == NULL || *present == '\0' || !is_missed(cfs, text)) {
         return true;
     }
     if (!corosync_conf_check_missed(present, text, node, error)
@@ -35,5 +59,83 @@ cluster_install_missed_conf(CfsClient *cfs, const char *node, const char *text, 
     }
     q_notice(
         "corosync.conf changed while this node was offline: restarting Corosync with the new file");
-    return q_service_restart(COROSYNC_SERVICE, error);
+    /* A Corosync that lacks a member keeps every ring from forming, and so cannot stop in order. */
+    q_service_kill(COROSYNC_SERVICE);
+    return q_service_start(COROSYNC_SERVICE, error);
+}
+
+/* ------------------------------------------------------------------ encryption */
+
+static char *
+read_key(CfsClient *cfs, const char *node)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/pve-ssl.key", node);
+    g_autofree char *key = cfs_read(cfs, path, NULL, NULL, NULL);
+
+    return key != NULL && *key != '\0' ? g_steal_pointer(&key) : NULL;
+}
+
+/* Returns: (transfer full): a forced recovery begins a new one (S5); "" if it is unknown */
+static char *
+read_lineage(CfsClient *cfs)
+{
+    g_autoptr(JsonObject) quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
+
+    return g_strdup(quorum != NULL ? q_json_string(quorum, "lineage", "") : "");
+}
+
+char *
+missed_conf_proof(CfsClient *cfs, const char *node)
+{
+    g_autofree char *key = read_key(cfs, node);
+
+    return key != NULL ? seal_proof(key) : NULL;
+}
+
+char *
+missed_conf_seal(CfsClient *cfs, const char *node, const char *proof, GError **error)
+{
+    g_autofree char *text = missed_conf_newest(cfs, NULL);
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+    bool is_member = conf != NULL && corosync_conf_node(conf, node, NULL);
+    g_autofree char *key = is_member ? read_key(cfs, node) : NULL;
+    g_autofree char *expected = key != NULL ? seal_proof(key) : NULL;
+
+    if (expected == NULL || (proof != NULL && !ticket_equal_secret(proof, expected))) {
+        q_set_error(error, Q_ERROR_DENIED, "the caller is not the cluster's node '%s'", node);
+        return NULL;
+    }
+    g_autofree char *lineage = read_lineage(cfs), *hosts = cluster_hosts_read(cfs, node);
+    g_autoptr(JsonObject) message = q_json_with_string("conf", text);
+
+    json_object_set_string_member(message, "lineage", lineage);
+    json_object_set_string_member(message, "hosts", hosts);
+    g_autofree char *plain = q_json_object_text(message, Q_JSON_COMPACT);
+    return seal_text(key, plain, error);
+}
+
+bool
+missed_conf_take(CfsClient *cfs, const char *node, const char *sealed, bool *is_older,
+                 GError **error)
+{
+    g_autofree char *key = read_key(cfs, node);
+    g_autofree char *plain = key != NULL ? seal_open(key, sealed) : NULL;
+    g_autoptr(JsonObject) message = plain != NULL ? q_json_parse_object(plain, -1, NULL) : NULL;
+
+    if (message == NULL) {
+        return q_set_error(error, Q_ERROR_DENIED, "the file is not encrypted with this node's key");
+    }
+    g_autofree char *lineage = read_lineage(cfs);
+    if (*lineage == '\0' || !g_str_equal(lineage, q_json_string(message, "lineage", ""))) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "a forced recovery has separated the two nodes");
+    }
+    const char *text = q_json_string(message, "conf", "");
+    if (is_older != NULL) {
+        g_autofree char *newest = missed_conf_newest(cfs, NULL);
+
+        *is_older = newest != NULL && version_of(text) < version_of(newest);
+    }
+    return cluster_exclude_if_replaced(node, q_json_string(message, "hosts", ""))
+           || missed_conf_install(cfs, node, text, error);
 }

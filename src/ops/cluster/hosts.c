@@ -1,0 +1,126 @@
+#include "ops/cluster/hosts.h"
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "cfs/client/queries.h"
+#include "cluster/cluster_paths.h"
+#include "ops/cluster/tree.h"
+#include "sys/file.h"
+#include "sys/log.h"
+#include "sys/paths.h"
+#include "sys/service.h"
+
+#define HOSTS_PATH "nodes/%s/priv/hosts"
+#define HOST_ID_FILE Q_STATE_DIR "/host-id"
+
+enum { ID_LINE_BYTES = 37 }; /* a UUID and a newline */
+
+/* Returns: (transfer full) (nullable): with its newline */
+static char *
+read_id(void)
+{
+    g_autofree char *id = q_file_read_or_empty(HOST_ID_FILE);
+
+    return strlen(id) == ID_LINE_BYTES ? g_steal_pointer(&id) : NULL;
+}
+
+static char *
+create_id(GError **error)
+{
+    g_autofree char *uuid = g_uuid_string_random();
+    g_autofree char *id = g_strconcat(uuid, "\n", NULL);
+
+    return q_file_write_atomic(HOST_ID_FILE, id, strlen(id), 0644, error) ? g_steal_pointer(&id)
+                                                                          : NULL;
+}
+
+/* A host that is not listed proves nothing: it may have lost its ID, or the list may be old. */
+static bool
+is_replaced(const char *hosts)
+{
+    g_autofree char *id = read_id();
+
+    return id != NULL && strstr(hosts, id) != NULL && !g_str_has_suffix(hosts, id);
+}
+
+char *
+cluster_hosts_read(CfsClient *cfs, const char *node)
+{
+    g_autofree char *path = g_strdup_printf(HOSTS_PATH, node);
+    char *hosts = cfs_read_or_empty(cfs, path, NULL, NULL);
+
+    return hosts != NULL ? hosts : g_strdup("");
+}
+
+static bool
+append(CfsClient *cfs, CfsTxn *txn, const char *node, bool only_first, GError **error)
+{
+    g_autofree char *path = g_strdup_printf(HOSTS_PATH, node);
+    g_autofree char *directory = g_path_get_dirname(path);
+    g_autofree char *id = read_id();
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *hosts = cfs_read_or_empty(cfs, path, &version, error);
+
+    if (hosts != NULL && *hosts != '\0' && only_first) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "'%s' has changed meanwhile", path);
+    }
+    if (hosts == NULL || (id == NULL && (id = create_id(error)) == NULL)
+        || !cluster_tree_make_dirs(cfs, txn, directory, error)) {
+        return false;
+    }
+    g_autofree char *longer = g_strconcat(hosts, id, NULL);
+    cfs_txn_if_version(txn, path, version);
+    cfs_txn_write(txn, path, longer);
+    return true;
+}
+
+bool
+cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **error)
+{
+    return append(cfs, txn, node, false, error);
+}
+
+bool
+cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error)
+{
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL); /* a join appends its own */
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+
+    return lock == NULL
+           || (append(cfs, txn, node, true, error)
+               && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error));
+}
+
+void
+cluster_host_reset_id(void)
+{
+    unlink(HOST_ID_FILE);
+}
+
+bool
+cluster_exclude_if_replaced(const char *node, const char *hosts)
+{
+    static _Atomic bool is_stopped;
+    g_autoptr(GError) error = NULL;
+
+    if (!is_replaced(hosts)) {
+        return false;
+    }
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
+    if (lock == NULL || !is_replaced(hosts)) {
+        return true;
+    }
+    /* Without its key, Corosync does not start at the next boot either. */
+    bool had_key = rename(COROSYNC_KEY_FILE, COROSYNC_KEY_FILE ".replaced") == 0;
+    if (had_key || !is_stopped) {
+        q_err("another host has replaced this one as node '%s': stopping Corosync. Reinstall this "
+              "host, or join it again with 'pvecm add --replace 1 --force 1'",
+              node);
+        q_service_kill(COROSYNC_SERVICE);
+        is_stopped = q_service_stop(COROSYNC_SERVICE, &error);
+    }
+    if (error != NULL) {
+        q_warn("%s", error->message);
+    }
+    return true;
+}

@@ -1,0 +1,25 @@
+#pragma once
+#include "cfs/client/client.h"
+
+/*
+ * Which host is a node. A replaced host still has the node's name and keys, and must not act as
+ * that node with its old disks. Each host has a random ID. The file nodes/NAME/priv/hosts lists the
+ * IDs that a node has had, the current one last.
+ */
+
+/** cluster_hosts_read: (transfer full): the list of @node; "" if there is none */
+char *cluster_hosts_read(CfsClient *cfs, const char *node);
+
+/** cluster_hosts_append: adds to @txn that this host is now @node */
+bool cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **error);
+
+/** cluster_hosts_ensure: begins the list of a node that created the cluster, or joined with an
+ *  earlier release */
+bool cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error);
+
+/** cluster_host_reset_id: before a join, which makes this a new host */
+void cluster_host_reset_id(void);
+
+/** cluster_exclude_if_replaced: stops Corosync for good if @hosts has a later host than this one.
+ *  Returns: whether it has */
+bool cluster_exclude_if_replaced(const char *node, const char *hosts);
