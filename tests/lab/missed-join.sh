@@ -20,7 +20,9 @@ process=$(guest_processes 100)
 
 power_off_node3 && join node4; ok "node4 joins while node3 is off" || exit
 lab power on node3
-within 120 runs_newest node3 && within 60 can_write node3 node4; ok "node3 rejoins"
+# Until then its Corosync keeps the others from forming a ring.
+within 120 node_has_booted node3 && within 20 runs_newest node3; ok "node3 has the new file within 20 s"
+within 60 can_write node3 node4; ok "and rejoins"
 same "$(guest_processes 100) $(on node1 sh -c 'cat /var/lib/quorate/self-fences 2> /dev/null')" "$process " "the VM was never suspended"
 on node1 ha-manager remove vm:100 && within 60 on node1 qm stop 100
 
