@@ -129,16 +129,12 @@ start_hangs(const HaRound *round, const HaService *service)
     return ha_lrm_wait(round->world, service->node, service->sid, HA_LRM_WAIT_TASK) != NULL;
 }
 
-/* A1: the pending command migrates a VM that is to run to a node without a replica. An offline
- * migration would keep the VM down while all of its disks are copied. */
 static bool
 must_migrate_live(HaRound *round, const HaService *service)
 {
-    const HaConfig *config =
-        g_strcmp0(service->command, "migrate") == 0 ? round_config(round, service->sid) : NULL;
-
-    return config != NULL && config->state == HA_REQUEST_STARTED
-           && !ha_copies_allow(config->copies, service->node, service->command_node);
+    return g_strcmp0(service->command, "migrate") == 0
+           && ha_config_needs_live_migration(round_config(round, service->sid), service->node,
+                                             service->command_node);
 }
 
 /* A migration or relocation that is requested during a move, a recovery or a stop follows it. */

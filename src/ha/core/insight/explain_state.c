@@ -517,11 +517,10 @@ static void
 explain_waiting_migration(Explain *explain)
 {
     const HaService *service = explain->service;
-    const HaConfig *config = explain->config;
 
-    if (g_strcmp0(service->command, "migrate") == 0 && config != NULL
-        && !explain_is_running(explain)
-        && !ha_copies_allow(config->copies, service->node, service->command_node))
+    if (g_strcmp0(service->command, "migrate") == 0
+        && ha_config_needs_live_migration(explain->config, service->node, service->command_node)
+        && !explain_is_running(explain))
         explain_say(explain,
                     "its migration to %s waits for its start, because that node has no replica. To "
                     "copy its disks while it is down: ha-manager relocate %s %s",

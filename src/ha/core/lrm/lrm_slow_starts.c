@@ -13,16 +13,6 @@ is_slow_start(HaEnv *env, const HaWorld *world, const Worker *worker)
            && !g_hash_table_contains(world->local->running, worker->sid);
 }
 
-/* A1: the VM is to run, and would be down while all of its disks are copied. */
-static bool
-must_migrate_live(const HaWorld *world, const HaService *service)
-{
-    const HaConfig *config = ha_world_config(world, service->sid);
-
-    return config != NULL && config->state == HA_REQUEST_STARTED
-           && !ha_copies_allow(config->copies, service->node, service->target);
-}
-
 /* A migration waits longer, because it is live only after the start. Returns: (nullable) */
 static const char *
 why_abort(const Lrm *lrm, const HaWorld *world, const HaService *service, int64_t elapsed_ms)
@@ -30,7 +20,8 @@ why_abort(const Lrm *lrm, const HaWorld *world, const HaService *service, int64_
     enum { BEFORE_MIGRATION_MS = 60 * 1000 };
 
     if (service != NULL && service->state == HA_STATE_MIGRATE && elapsed_ms >= BEFORE_MIGRATION_MS
-        && !must_migrate_live(world, service)) {
+        && !ha_config_needs_live_migration(ha_world_config(world, service->sid), service->node,
+                                           service->target)) {
         return "aborting its start: it is to migrate";
     }
     return service == NULL                           ? "aborting its start: HA does not manage it"

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"
+#include "ha/core/model/copies.h"
 #include "ha/core/model/resource.h"
 
 int
@@ -132,6 +133,13 @@ bool
 ha_config_fits(const HaConfig *config, const char *node)
 {
     return config->unfit == NULL || !g_strv_contains((const char *const *)config->unfit, node);
+}
+
+bool
+ha_config_needs_live_migration(const HaConfig *config, const char *source, const char *target)
+{
+    return config != NULL && config->state == HA_REQUEST_STARTED
+           && !ha_copies_allow(config->copies, source, target);
 }
 
 bool

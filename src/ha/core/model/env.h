@@ -123,6 +123,9 @@ typedef struct {
     char **exclusive;         /* host resources that VMs cannot share: "PCI mapping 'gpu'" */
 } HaConfig;
 bool ha_config_is_locked(const HaConfig *config); /* by another lock than that of hibernation */
+/** ha_config_needs_live_migration: A1: the VM is to run, and @target has no replica, so an offline
+ *  migration would keep it down while all of its disks are copied. @config: (nullable) */
+bool ha_config_needs_live_migration(const HaConfig *config, const char *source, const char *target);
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
 bool ha_config_migrates(const HaConfig *config, const char *node); /* it can be moved there */
 bool ha_config_leaves(const HaConfig *config, const char *node);
