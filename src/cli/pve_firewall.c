@@ -45,7 +45,9 @@ print_node(JsonObject *row)
     int64_t revert_at_s = q_json_int(row, "revert_at", 0);
 
     printf("%s: %s", q_json_string(row, "node", ""), q_json_string(row, "status", ""));
-    if (revert_at_s != 0) {
+    if (revert_at_s != 0 && revert_at_s < q_clock_wall_s()) {
+        printf(" (an unconfirmed change has expired, and is undone as soon as there is quorum)");
+    } else if (revert_at_s != 0) {
         printf(" (a change will be undone in %" G_GINT64_FORMAT
                " s unless you run 'pve-firewall confirm')",
                MAX(revert_at_s - q_clock_wall_s(), 0));
