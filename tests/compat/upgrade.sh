@@ -61,7 +61,7 @@ restart_cfsd() { unit "$1" stop quorate-cfsd && unit "$1" start quorate-cfsd; }
 revert_latest() { on "$1" pvecm revert "$(on "$1" pvecm history "$2" --output-format json | jq 'map(.revision) | max')" "$2" --dry-run 1; } # NODE FILE
 disk_mark() { on "$1" od -An -tu1 -j 1048576 -N 1 /mnt/shared/images/100/vm-100-disk-0.raw | tr -d ' '; }
 
-# fails_over MASTER FROM TO TEXT: VM 100 runs on FROM, and may run only there and on TO.
+# fails_over MASTER FROM TO TEXT [COMMAND]: VM 100 runs on FROM, and may run only there and on TO. COMMAND runs while FROM is off.
 fails_over() {
     local before cut_s mark=$((++marks))
     on "$1" ha-manager rules set node-affinity pair --nodes "$2,$3" && make_master "$1" && runs_on "$2" 100 &&
@@ -70,6 +70,7 @@ fails_over() {
     before=$(processes 500) cut_s=$SECONDS
     lab power off "$2" > /dev/null && runs_on "$3" 100; ok "its VM is recovered on $3 after $((SECONDS - cut_s)) s" || exit
     same "$(disk_mark "$3") $(processes 500)" "$mark $before" "with its last write, and the other HA VM has kept running"
+    "${5:-true}"
     lab power on "$2" > /dev/null && within 180 node_has_booted "$2" && agree_on_writes; ok "$2 returns, and all nodes agree on writes" || exit
 }
 
@@ -112,7 +113,10 @@ same "$(on node1 head -c 1 $replica)" "!" "and overwrites nothing"
 
 marks=0
 fails_over node1 node2 node3 "an old master, and a new node fails"
-fails_over node2 node3 node2 "a new master, and an old node fails"
+refuses_join() {
+    is "$(on node2 pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9 2>&1)" "*'node3' is offline and may run release 0.4.0*" "no node joins meanwhile"
+}
+fails_over node2 node3 node2 "a new master, and an old node fails" refuses_join
 
 before=$(processes 100 101 500)
 upgrade node1 && runs_on node1 500; ok "node1 is upgraded" || exit

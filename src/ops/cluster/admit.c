@@ -77,6 +77,35 @@ check_release(CfsClient *cfs, const ClusterAdmit *args, GError **error)
            && format_version_check_node(cluster->version, args->node, format, error);
 }
 
+/* A member of release 0.4.0 that misses a join may never get the new corosync.conf, and then keeps
+ * disturbing the ring. The release of an offline member is unknown. */
+static bool
+check_no_old_member_is_offline(CfsClient *cfs, const ClusterAdmit *args, GError **error)
+{
+    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, error);
+    g_autoptr(CorosyncConf) conf = cluster != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+
+    if (conf == NULL)
+        return false;
+    if (cluster->version > FORMAT_VERSION_IMPLICIT || args->force || args->replace)
+        return true;
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+
+        if (node->votes > 0 && strcmp(node->name, args->node) != 0
+            && !g_hash_table_contains(online, node->name))
+            return q_set_error(
+                error, Q_ERROR_BUSY,
+                "node '%s' is offline and may run release 0.4.0, which cannot rejoin "
+                "after it has missed a join. Start that node first, or remove it "
+                "with 'pvecm delnode %s'",
+                node->name, node->name);
+    }
+    return true;
+}
+
 /* UDP both ways on each link, from the member's own address, in full-size packets. */
 static bool
 check_reachable(Ops *ops, const ClusterAdmit *args, const CorosyncLink *links, GError **error)
@@ -329,7 +358,7 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
 
     if (cfs != NULL && check_token(cfs, args, error) && check_joiner(args, error)
         && check_release(cfs, args, error) && cluster_parse_links(args->link, links, error) >= 0
-        && wait_settled(error))
+        && wait_settled(error) && check_no_old_member_is_offline(cfs, args, error))
         add_in_turn(ops, &adding, &fresh, error);
     /* A Corosync that only some members know keeps them from forming a ring, and so from loading
      * the file that would end that. Their leases would expire. */
