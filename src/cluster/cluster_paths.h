@@ -4,6 +4,7 @@
 #define COROSYNC_DIR "/etc/corosync"
 #define COROSYNC_CONF_FILE COROSYNC_DIR "/corosync.conf"
 #define COROSYNC_KEY_FILE COROSYNC_DIR "/authkey"
+#define COROSYNC_REPLACED_KEY_FILE COROSYNC_KEY_FILE ".replaced"
 #define COROSYNC_KEY_BYTES 256
 #define COROSYNC_SERVICE "corosync"
 #define CFSD_SERVICE "quorate-cfsd"

@@ -6,6 +6,10 @@ cluster_conf = static_library('cluster-conf',
 pure += cluster_conf
 cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [base_dep])
 
+# The host's files of Corosync: cfsd and the commands.
+cluster_file = static_library('cluster-file', 'corosync_file.c', dependencies: [sys_dep])
+cluster_file_dep = declare_dependency(link_with: cluster_file, dependencies: [sys_dep])
+
 # Keys and certificates: only who makes or checks them should load GnuTLS.
 cluster_pki_deps = [sys_dep, dependency('gnutls')]
 cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_info.c', 'pki_verify.c',
@@ -19,7 +23,7 @@ cluster_heartbeat = static_library('cluster-heartbeat', 'connect.c', 'heartbeat.
 cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, dependencies: cluster_heartbeat_deps)
 
 # Corosync's own libraries: cfsd.
-cluster_corosync_deps = [sys_dep, cluster_core_dep, cluster_heartbeat_dep, dependency('libcpg'), dependency('libvotequorum'),
+cluster_corosync_deps = [sys_dep, cluster_file_dep, cluster_core_dep, cluster_heartbeat_dep, dependency('libcpg'), dependency('libvotequorum'),
   dependency('libcmap'), dependency('libcfg'), dependency('libcorosync_common')]
 cluster_corosync = static_library('cluster-corosync',
   'cpg.c', 'knet_mtu.c', 'link_guard.c', 'partial_partition.c', 'ping.c', 'sight.c', 'spin_guard.c',
@@ -29,7 +33,7 @@ cluster_corosync_dep = declare_dependency(link_with: cluster_corosync,
   dependencies: cluster_corosync_deps)
 
 # Commands and the API look at Corosync with everything above.
-cluster_deps = [sys_dep, cluster_conf_dep, cluster_pki_dep, cluster_heartbeat_dep, dependency('libvotequorum'),
+cluster_deps = [sys_dep, cluster_file_dep, cluster_conf_dep, cluster_pki_dep, cluster_heartbeat_dep, dependency('libvotequorum'),
   dependency('libquorum'), dependency('libcmap'), dependency('libcfg'),
   dependency('libcorosync_common')]
 cluster = static_library('cluster',

@@ -190,7 +190,7 @@ step(gpointer data)
         return text != NULL ? OFFER_MS : SILENT_MS;
     }
     g_autofree char *hosts = cluster_hosts_read(cfs, rejoin->node);
-    if (cluster_exclude_if_replaced(rejoin->node, hosts)) {
+    if (cluster_exclude_if_replaced(hosts)) {
         return REPEAT_MS;
     }
     bool is_quorate = cfs_quorate(cfs, NULL);

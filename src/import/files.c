@@ -30,7 +30,7 @@ static const FileNote dropped[] = {
     /* The runtime state of a Quorate cluster */
     { IMPORT_DIR "/* priv/join-* priv/removed-nodes/* priv/witness* priv/notify-* ha/fence_status "
                  "ha/history* priv/backup-state/* firewall/.good/* nodes/*/moved-* "
-                 "retained-settings/* nodes/*/cluster-startups priv/restic/*" },
+                 "retained-settings/* nodes/*/cluster-startups nodes/*/priv/hosts priv/restic/*" },
     /* Stale, these would vouch for an old replica, delete a volume in use, or restart a node. */
     { "ha/sync/* priv/operations/* priv/rolling-update* nodes/*/evacuated.json ha/notify-* "
       "priv/live-restore/* "

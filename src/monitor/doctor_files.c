@@ -5,6 +5,7 @@
 #include "backup/jobs.h"
 #include "cfs/client/corosync_test.h"
 #include "cluster/cluster_paths.h"
+#include "cluster/corosync_file.h"
 #include "guest/config/file.h"
 #include "history/core/diff.h"
 #include "history/core/files.h"
@@ -212,6 +213,10 @@ check_corosync(FileCheck *check)
         if (line > 0) {
             report_corosync(check, &(ConfigProblem){ line, CONFIG_UNKNOWN, message });
         }
+    }
+    if (text != NULL && !corosync_file_check_not_replaced(NULL)) {
+        finding_add(check->doctor, FAULT, "replaced-host", HOST_IS_REPLACED_REMEDY,
+                    HOST_IS_REPLACED);
     }
     if (g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
         JsonObject *row = finding_add(check->doctor, FAULT, "corosync-fallback",

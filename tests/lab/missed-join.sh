@@ -10,6 +10,7 @@ power() { local node; for node in "${@:2}"; do lab power "$1" "$node" || return;
 filters() { on "$1" nft list ruleset | grep -q host.in; }
 host_version() { on "$1" sed -n 's/.*config_version: //p' /etc/corosync/corosync.conf; }
 has_version() { [ "$(host_version "$1")" = "$2" ]; }
+is_installed() { on "$1" cmp -s /etc/corosync/corosync.conf /var/lib/quorate/corosync.conf.committed; }
 
 on node1 pvecm create grown --link0 10.77.0.1 > /dev/null 2>&1 && join node2 && join node3 && lab_set_tolerance node1 &&
     on node1 pvesh set /cluster/firewall/options --enable 1 --confirm 1 > /dev/null && within 60 filters node3
@@ -28,7 +29,7 @@ on node1 ha-manager remove vm:100 && within 60 on node1 qm stop 100
 
 # The last change of /etc/pve is not visible after a boot without quorum.
 power_off_node3 && change_conf 's/token: .*/token: 1700/' && version=$(on node1 sed -n 's/.*config_version: //p' /etc/pve/corosync.conf) &&
-    within 60 has_version node1 "$version" && within 60 has_version node2 "$version"
+    within 60 has_version node1 "$version" && within 60 has_version node2 "$version" && within 60 is_installed node1
 ok "corosync.conf changes just before a blackout"
 power off node1 node2 node4 && power on node1 node2 node3
 within 120 can_write node1 node2 node3; ok "a majority with the node that missed it gets quorum"
@@ -41,8 +42,9 @@ power off node1 node2 node4 node5 && power on node3 node4 node5
 within 120 can_write node3 node4 node5; ok "a majority gets quorum, although node3 knows neither of the others"
 
 # node1 is lost with a corosync.conf of a higher version than the recovered cluster's.
-power on node1 && within 120 can_write node1 && on node1 sed -i 's/config_version: .*/config_version: 500/' /etc/corosync/corosync.conf &&
-    on node1 sync && power off node1 node4 node5 && within 120 on node3 pvecm recover --lost node1,node2,node4,node5
+power on node1 && within 120 can_write node1 && power_off_node3 && change_conf 's/config_version: .*/config_version: 500/' &&
+    within 60 has_version node1 500 && within 60 is_installed node1 &&
+    power off node1 node4 node5 && power on node3 && within 120 on node3 pvecm recover --lost node1,node2,node4,node5
 ok "node3 recovers the cluster alone" || exit
 within 60 on node3 sh -c '! grep -q node1 /etc/corosync/corosync.conf'
 version=$(host_version node3)

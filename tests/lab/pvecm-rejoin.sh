@@ -38,6 +38,18 @@ on node3 sed -i '/name: node[12]$/,/}/s/\(addr: 10.77.[01].\)/\11/' /etc/corosyn
 ok "a node knows none of its peers' addresses"
 rejoins "unknown peers"
 
+good=$(on node3 cat /etc/corosync/corosync.conf) pid=$(daemon_pid node1 corosync)
+on node3 sed -i 's/config_version: .*/config_version: 900/; s/\(addr: 10.77.[01]\).2$/\1.22/' /etc/corosync/corosync.conf
+lab partition node1 node2 node3 && within 60 eval '! node_is_quorate node1' && sleep 2 && lab heal && within 120 lab_is_whole && during 3 lab_is_whole
+same "$? $(daemon_pid node1 corosync) $(on node1 cat /etc/corosync/corosync.conf)" "0 $pid $good" "a local edit of the file does not spread after a partition"
+on node3 cp /etc/pve/corosync.conf /etc/corosync/corosync.conf
+
+# Corosync accepts this file in its test, but does not start with it.
+within 60 on node3 test -e /var/lib/quorate/corosync.conf.started && power_off_node3 &&
+    change_conf 's/^quorum {/&\n  auto_tie_breaker: 1\n  device {\n    model: net\n    votes: 1\n  }/' && within 60 runs_newest node1
+lab power on node3 && within 120 on node3 touch /etc/pve/from-node3; ok "a node that cannot start with the new file falls back"
+change_conf '/auto_tie_breaker/d; /device {/,/}/d' && within 60 runs_newest node3 && within 60 lab_is_whole; ok "and takes the corrected one"
+
 power_off_node3
 version=$(running node1 totem.config_version)
 within 60 on node1 pvecm delnode node3;                      ok "the node is deleted while it is off"

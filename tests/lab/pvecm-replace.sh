@@ -77,6 +77,8 @@ within 120 lab_is_whole && caught_up node3 && lab power off node3 && save_host n
 within 120 is_excluded; ok "the old host stops its Corosync"
 lab power off node3 && lab power on node3 && within 120 node_has_booted node3 && during 5 eval '! node_is_quorate node3' && within 60 is_excluded
 ok "also after a reboot"
+is "$(run node3 pvecm doctor)" "*Another host has replaced this one*--replace 1*" "the doctor says why"
+is "$(run node3 pvecm fetch-keys --token "$token")" "*Another host has replaced this one*exit [!0]*" "it cannot fetch the keys"
 boot_host new && within 120 lab_is_whole && within 60 on node3 touch /etc/pve/from-successor; ok "its successor returns"
 
 # --- leave ------------------------------------------------------------------------------------------

@@ -83,6 +83,17 @@ save_if_valid(const char *text)
     }
 }
 
+void
+cfs_fallback_expect_start(CfsFallback *fallback, const char *text)
+{
+    int64_t version = version_of(text);
+
+    if (version != fallback->expected && (int64_t)cluster_running_version() == 0) {
+        g_free(fallback->failed);
+        *fallback = (CfsFallback){ .expected = version };
+    }
+}
+
 bool
 cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *present)
 {

@@ -10,7 +10,11 @@ typedef struct {
     int64_t began_ms; /* the first observation; zero the struct to begin */
     bool has_run;     /* Corosync has responded since then */
     char *failed;     /* (nullable): a file that passes its test, but with which it did not start */
+    int64_t expected; /* the config_version of the last cfs_fallback_expect_start() */
 } CfsFallback;
+
+/** cfs_fallback_expect_start: Corosync is restarted with @text, and has as long as after a boot */
+void cfs_fallback_expect_start(CfsFallback *fallback, const char *text);
 
 /** cfs_fallback_observe: saves the host's file @present, at @path, if Corosync started with it.
  *  Returns: whether Corosync runs */

@@ -5,6 +5,7 @@
 #include "cfs/core/config.h"
 #include "cfs/daemon/fallback.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/corosync_file.h"
 #include "cluster/votequorum.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -103,6 +104,10 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
     g_autofree char *present = q_file_read(job->path, TREE_FILE_MAX, NULL, NULL);
     g_autoptr(GError) error = NULL;
     bool newer = is_newer(job, present);
+    /* quorate-apid has fetched it from a peer, and restarts Corosync. */
+    if (!newer && g_strcmp0(present, job->text) != 0 && corosync_file_is_committed(present)) {
+        cfs_fallback_expect_start(job->fallback, present);
+    }
     /* A new file must not wait for Corosync to respond, as the reload follows within a second. */
     bool runs = (job->make_up || !newer) && cfs_fallback_observe(job->fallback, job->path, present);
     g_autofree char *text =
@@ -111,7 +116,9 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
             : NULL;
 
     if (text != NULL && g_strcmp0(text, present) != 0) {
-        if (!q_file_write_atomic(job->path, text, strlen(text), 0644, &error)) {
+        if (!(g_str_equal(text, job->text)
+                  ? corosync_file_install(job->path, text, &error)
+                  : q_file_write_atomic(job->path, text, strlen(text), 0644, &error))) {
             q_err("cannot write corosync.conf to the host: %s", error->message);
         } else {
             q_notice("updated '%s' from the cluster's file", job->path);

@@ -5,6 +5,7 @@
 #include "cluster/join_state.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/membership.h"
+#include "ops/cluster/hosts.h"
 #include "ops/cluster/tree.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -152,7 +153,8 @@ settle(Ops *ops, GError **error)
         g_autoptr(CfsClient) cfs = NULL;
         if (cluster_wait_quorum(CREATE_QUORUM_MS, &why)
             && (cfs = cfs_client_connect("pvecm", &why)) != NULL
-            && cluster_certs_ensure(cfs, ops->node, &certs, &why))
+            && cluster_certs_ensure(cfs, ops->node, &certs, &why)
+            && cluster_hosts_record(cfs, ops->node, &why))
             return true;
         if (!q_wait_pause(&wait, NULL)) {
             return q_propagate_error(error, &why);

@@ -4,6 +4,8 @@
 #include <unistd.h>
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
+#include "cluster/corosync_file.h"
+#include "cluster/join_state.h"
 #include "ops/cluster/tree.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -52,53 +54,58 @@ cluster_hosts_read(CfsClient *cfs, const char *node)
     return hosts != NULL ? hosts : g_strdup("");
 }
 
-static bool
-append(CfsClient *cfs, CfsTxn *txn, const char *node, bool only_first, GError **error)
+bool
+cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **error)
 {
     g_autofree char *path = g_strdup_printf(HOSTS_PATH, node);
     g_autofree char *directory = g_path_get_dirname(path);
-    g_autofree char *id = read_id();
     uint64_t version = CFS_ABSENT;
     g_autofree char *hosts = cfs_read_or_empty(cfs, path, &version, error);
+    /* A node that is offline keeps the list in which the old ID is replaced. */
+    g_autofree char *id = hosts != NULL && !is_replaced(hosts) ? read_id() : NULL;
 
-    if (hosts != NULL && *hosts != '\0' && only_first) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "'%s' has changed meanwhile", path);
-    }
     if (hosts == NULL || (id == NULL && (id = create_id(error)) == NULL)
         || !cluster_tree_make_dirs(cfs, txn, directory, error)) {
         return false;
     }
-    g_autofree char *longer = g_strconcat(hosts, id, NULL);
+    g_autofree char *longer = g_strconcat(hosts, g_str_has_suffix(hosts, id) ? "" : id, NULL);
     cfs_txn_if_version(txn, path, version);
     cfs_txn_write(txn, path, longer);
+    unlink(COROSYNC_REPLACED_KEY_FILE);
     return true;
 }
 
 bool
-cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **error)
+cluster_hosts_record(CfsClient *cfs, const char *node, GError **error)
 {
-    return append(cfs, txn, node, false, error);
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+
+    return cluster_hosts_append(cfs, txn, node, error)
+           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
 bool
 cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error)
 {
+    g_autofree char *path = g_strdup_printf(HOSTS_PATH, node);
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL); /* a join appends its own */
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    g_autofree char *hosts = cfs_read_or_empty(cfs, path, NULL, error);
 
-    return lock == NULL
-           || (append(cfs, txn, node, true, error)
-               && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error));
+    return hosts != NULL
+           && (lock == NULL || *hosts != '\0' || cluster_hosts_record(cfs, node, error));
 }
 
-void
-cluster_host_reset_id(void)
+/* A host that joins again is not the last one until it has its vote. */
+static bool
+is_joining(void)
 {
-    unlink(HOST_ID_FILE);
+    g_auto(JoinState) state = { 0 };
+
+    return join_state_load(&state, NULL) && state.step >= JOIN_FILES && !state.leaves;
 }
 
 bool
-cluster_exclude_if_replaced(const char *node, const char *hosts)
+cluster_exclude_if_replaced(const char *hosts)
 {
     static _Atomic bool is_stopped;
     g_autoptr(GError) error = NULL;
@@ -107,15 +114,13 @@ cluster_exclude_if_replaced(const char *node, const char *hosts)
         return false;
     }
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
-    if (lock == NULL || !is_replaced(hosts)) {
+    if (lock == NULL || is_joining() || !is_replaced(hosts)) {
         return true;
     }
     /* Without its key, Corosync does not start at the next boot either. */
-    bool had_key = rename(COROSYNC_KEY_FILE, COROSYNC_KEY_FILE ".replaced") == 0;
+    bool had_key = rename(COROSYNC_KEY_FILE, COROSYNC_REPLACED_KEY_FILE) == 0;
     if (had_key || !is_stopped) {
-        q_err("another host has replaced this one as node '%s': stopping Corosync. Reinstall this "
-              "host, or join it again with 'pvecm add --replace 1 --force 1'",
-              node);
+        q_err(HOST_IS_REPLACED ". " HOST_IS_REPLACED_REMEDY);
         q_service_kill(COROSYNC_SERVICE);
         is_stopped = q_service_stop(COROSYNC_SERVICE, &error);
     }

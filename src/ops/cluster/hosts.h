@@ -13,13 +13,12 @@ char *cluster_hosts_read(CfsClient *cfs, const char *node);
 /** cluster_hosts_append: adds to @txn that this host is now @node */
 bool cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **error);
 
-/** cluster_hosts_ensure: begins the list of a node that created the cluster, or joined with an
- *  earlier release */
-bool cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error);
+/** cluster_hosts_record: commits the same */
+bool cluster_hosts_record(CfsClient *cfs, const char *node, GError **error);
 
-/** cluster_host_reset_id: before a join, which makes this a new host */
-void cluster_host_reset_id(void);
+/** cluster_hosts_ensure: begins the list of a node that joined with an earlier release */
+bool cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error);
 
 /** cluster_exclude_if_replaced: stops Corosync for good if @hosts has a later host than this one.
  *  Returns: whether it has */
-bool cluster_exclude_if_replaced(const char *node, const char *hosts);
+bool cluster_exclude_if_replaced(const char *hosts);

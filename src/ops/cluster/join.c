@@ -4,7 +4,6 @@
 #include <unistd.h>
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
-#include "ops/cluster/hosts.h"
 #include "ops/cluster/tree.h"
 #include "cfs/client/join_record.h"
 #include "cluster/cluster_paths.h"
@@ -414,7 +413,6 @@ install(Join *join, JsonObject *answer, GError **error)
     if (!cluster_check_no_local_vms(error)) /* one may have started during the login */
         return false;
     ops_log(join->ops, "Join request OK, finishing setup locally");
-    cluster_host_reset_id();
     return join_install_files(&join->state, key, length, text, error)
            && join_swap_database(&join->state, ops_say, join->ops, error)
            && join_start_services(error);

@@ -1,9 +1,9 @@
 #include "ops/cluster/missed_conf.h"
-#include <string.h>
 #include "access/core/ticket.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/corosync_file.h"
 #include "cluster/seal.h"
 #include "ops/cluster/hosts.h"
 #include "ops/cluster/tree.h"
@@ -28,7 +28,9 @@ missed_conf_newest(CfsClient *cfs, GError **error)
         return g_steal_pointer(&text);
     }
     g_autofree char *local = q_file_read_or_empty(COROSYNC_CONF_FILE);
-    return version_of(local) > version_of(text) ? g_steal_pointer(&local) : g_steal_pointer(&text);
+    return corosync_file_is_committed(local) && version_of(local) > version_of(text)
+               ? g_steal_pointer(&local)
+               : g_steal_pointer(&text);
 }
 
 /* ------------------------------------------------------------------ installing */
@@ -50,11 +52,12 @@ missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError *
     g_autofree char *present = q_file_read_or_empty(COROSYNC_CONF_FILE);
 
     /* A join or leave is under way, or the file has arrived by another way. */
-    if (lock == NULL || *present == '\0' || !is_missed(cfs, text)) {
+    if (lock == NULL || *present == '\0' || version_of(present) >= version_of(text)
+        || !is_missed(cfs, text)) {
         return true;
     }
     if (!corosync_conf_check_missed(present, text, node, error)
-        || !q_file_write_atomic(COROSYNC_CONF_FILE, text, strlen(text), 0644, error)) {
+        || !corosync_file_install(COROSYNC_CONF_FILE, text, error)) {
         return false;
     }
     q_notice(
@@ -136,6 +139,6 @@ missed_conf_take(CfsClient *cfs, const char *node, const char *sealed, bool *is_
 
         *is_older = newest != NULL && version_of(text) < version_of(newest);
     }
-    return cluster_exclude_if_replaced(node, q_json_string(message, "hosts", ""))
+    return cluster_exclude_if_replaced(q_json_string(message, "hosts", ""))
            || missed_conf_install(cfs, node, text, error);
 }

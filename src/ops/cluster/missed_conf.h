@@ -8,7 +8,8 @@
  */
 
 /** missed_conf_newest: (transfer full): the cluster's corosync.conf; "" outside a cluster. After a
- *  boot without quorum, the host's file can be newer than that in /etc/pve. */
+ *  boot without quorum, the host's file can be newer than that in /etc/pve. A local edit never
+ * counts. */
 char *missed_conf_newest(CfsClient *cfs, GError **error);
 
 /** missed_conf_proof: (transfer full) (nullable): what @node shows to get the file */

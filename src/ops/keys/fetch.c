@@ -1,6 +1,7 @@
 #include "ops/keys/fetch.h"
 #include <string.h>
 #include <unistd.h>
+#include "cluster/corosync_file.h"
 #include "cluster/corosync_key.h"
 #include "cluster/join_token.h"
 #include "ops/cluster/tree.h"
@@ -72,7 +73,7 @@ install(Ops *ops, const char *present, JsonObject *response, GError **error)
     }
     if (!g_str_equal(conf, present)
         && (!corosync_conf_check_missed(present, conf, ops->node, error)
-            || !q_file_write_atomic(COROSYNC_CONF_FILE, conf, strlen(conf), 0644, error))) {
+            || !corosync_file_install(COROSYNC_CONF_FILE, conf, error))) {
         return q_prefix_error(error, "cannot use the other node's corosync.conf: ");
     }
     /* The key of an earlier rotation must not be loaded over this one. */
@@ -87,7 +88,7 @@ rotation_fetch_keys(Ops *ops, const ClusterJoin *login, GError **error)
     CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
 
-    if (conf == NULL) {
+    if (conf == NULL || !corosync_file_check_not_replaced(error)) {
         return false;
     }
     if (cfs_quorate(cfs, NULL)) {
