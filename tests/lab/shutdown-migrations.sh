@@ -39,6 +39,8 @@ within 60 ha_has_started node3 104 && on node3 qm set 104 --startup down=5 > /de
     within 30 ha_says node3 'vm:104 (node3, relocate' && on node3 ha-manager migrate vm:104 node3 > /dev/null &&
     within 120 lab_says "*migration finished successfully*" on node2 sh -c 'cat /var/log/pve/tasks/*/*qmigrate:104*' && within 60 ha_has_started node3 104
 ok "a migration back that is requested during a relocation follows it" || exit
+on node3 qm shutdown 104 --timeout 35 > /dev/null && within 30 ha_says node3 'vm:104 (node3, request_stop'
+is "$(on node3 qm migrate 104 node2 --with-local-disks --online 2>&1)" "*'request_stop'*VM 104 is on node 'node2'" "qm migrate waits for a slow shutdown"
 on node3 ha-manager set vm:104 --state disabled
 
 # node3 has no replica, so a migration copies 9 MiB at 10 KiB/s: it cannot end during this test.

@@ -79,8 +79,9 @@ typedef struct {
     bool arrived;  /* and it has brought the VM to the target */
     char *failure; /* or its error */
 
-    int64_t explain_at_ms;   /* monotonic; 0: the CRM has not deferred the command */
-    const char *wait_reason; /* interned: of the wait that was logged last; NULL: none */
+    int64_t explain_at_ms;    /* monotonic; 0: the CRM has not deferred the command */
+    const char *wait_reason;  /* interned: of the wait that was logged last; NULL: none */
+    const char *logged_state; /* static; NULL: none */
 } Request;
 
 static volatile sig_atomic_t interrupted;
@@ -147,7 +148,7 @@ is_queued(const Request *request)
     return queue != NULL ? strstr(queue, line) != NULL : error->code != Q_ERROR_NOT_FOUND;
 }
 
-typedef enum { PENDING, AWAITS_START, MIGRATING, DECIDED } Progress;
+typedef enum { PENDING, DEFERRED, MIGRATING, DECIDED } Progress;
 
 /* The CRM defers the command until the VM has started. Logs why, whenever the reason changes. */
 static void
@@ -186,6 +187,14 @@ explain_delay(Request *request, const char *node)
     request->wait_reason = reason;
 }
 
+/* The CRM keeps a command through these states, however long they last. */
+static bool
+is_passing_state(HaState state)
+{
+    return state == HA_STATE_REQUEST_STOP || state == HA_STATE_REQUEST_START
+           || state == HA_STATE_REQUEST_START_BALANCE || state == HA_STATE_RECOVERY;
+}
+
 /* One poll. @node: (out) (transfer full): where the CRM has the VM, once that is DECIDED */
 static Progress
 poll_once(Request *request, char **node)
@@ -204,7 +213,16 @@ poll_once(Request *request, char **node)
         if (!queued && service != NULL && service->state == HA_STATE_STARTED
             && g_strcmp0(service->command_node, request->target) == 0) {
             explain_delay(request, service->node);
-            return AWAITS_START;
+            return DEFERRED;
+        }
+        if (!queued && service != NULL && g_strcmp0(service->command_node, request->target) == 0
+            && is_passing_state(service->state)) {
+            if (request->logged_state != ha_state_name(service->state)) {
+                request->logged_state = ha_state_name(service->state);
+                ops_log(request->ops, "VM %u is in the HA state '%s', and migrates afterwards",
+                        request->vmid, request->logged_state);
+            }
+            return DEFERRED;
         }
         return moving ? MIGRATING : PENDING;
     }

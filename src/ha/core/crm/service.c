@@ -5,6 +5,7 @@
 #include "ha/core/model/order.h"
 #include "ha/core/placement/group_plan.h"
 #include "ha/core/placement/planned_move_priv.h"
+#include "ha/core/rules/motion.h"
 #include "ha/core/placement/view.h"
 #include <string.h>
 
@@ -137,11 +138,24 @@ must_migrate_live(HaRound *round, const HaService *service)
                                              service->command_node);
 }
 
+static void
+drop_move(HaRound *round, HaService *service, const char *why)
+{
+    round_report(round, service->sid, "%s to %s dropped: %s", service->command,
+                 service->command_node, why);
+    drop_command(service);
+}
+
 /* A migration or relocation that is requested during a move, a recovery or a stop follows it. */
 static bool
 keeps_command(HaRound *round, const HaService *service, HaState next)
 {
     if (service->command == NULL || service->command_node == NULL)
+        return false;
+    /* A1: a relocation that copies all disks would prolong the outage. */
+    if (service->state == HA_STATE_RECOVERY && g_str_equal(service->command, "relocate")
+        && ha_config_needs_live_migration(round_config(round, service->sid), service->node,
+                                          service->command_node))
         return false;
     switch (service->state) {
     case HA_STATE_MIGRATE:
@@ -173,6 +187,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
                      || service->state == HA_STATE_RECOVERY;
     /* Whose loss it is lost by: several nodes may be away. */
     bool lost = state == HA_STATE_FENCE || state == HA_STATE_RECOVERY;
+    bool was_lost = service->state == HA_STATE_RECOVERY;
     bool is_to_stop = g_strcmp0(service->command, "stop") == 0;
     bool is_kept = keeps_command(round, service, state);
 
@@ -198,7 +213,9 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
                            && is_running(round, service);
     service->running = service->unanswered = service->stop_failed = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;
-    if (!is_kept)
+    if (!is_kept && service->command_node != NULL && (lost || was_lost))
+        drop_move(round, service, "its node has failed");
+    else if (!is_kept)
         drop_command(service);
     g_free(service->uid);
     service->uid = round_uid(round);
@@ -218,25 +235,24 @@ move_state(const char *action)
     return g_str_equal(action, "migrate") ? HA_STATE_MIGRATE : HA_STATE_RELOCATE;
 }
 
-static void
-drop_move(HaRound *round, HaService *service, const char *why)
-{
-    round_report(round, service->sid, "%s to %s dropped: %s", service->command,
-                 service->command_node, why);
-    drop_command(service);
-}
-
 /* The pending command moves the service to a usable node; else it is dropped and said. */
 static bool
 command_moves(HaRound *round, HaService *service)
 {
-    if (round_online(round, service->command_node)
-        && !g_str_equal(service->command_node, service->node))
-        return true;
-    drop_move(round, service,
-              g_str_equal(service->command_node, service->node) ? "it is there"
-                                                                : "that node is not online");
-    return false;
+    const HaAffinity *affinity = round->crm->affinity;
+    const char *target = service->command_node;
+    /* The rules may have changed while the command was pending. */
+    g_autoptr(GPtrArray) blockers =
+        ha_motion_blockers(affinity, round->status, service->sid, target);
+    const char *why = g_str_equal(target, service->node) ? "it is there"
+                      : !round_online(round, target)     ? "that node is not online"
+                      : !ha_motion_allowed(affinity, service->sid, target) || blockers->len > 0
+                          ? "an affinity rule forbids that node"
+                          : NULL;
+
+    if (why != NULL)
+        drop_move(round, service, why);
+    return why == NULL;
 }
 
 /* ------------------------------------------------------------------ one state each */
@@ -619,6 +635,9 @@ started_command(HaRound *round, HaService *service)
     if (command_moves(round, service)) {
         g_autofree char *target = g_strdup(service->command_node);
         g_autofree char *action = g_strdup(service->command);
+        const HaResult *result = round_result(round, service);
+        /* After a failed restart, the flag is still that of the run before the crash. */
+        service->running = service->running && (result == NULL || result->rc == HA_RC_OK);
         decided_by_hand(round, service);
         emit_move(round, service->sid, target, action, "command");
         service_set(round, service, move_state(action), service->node, target, -1);

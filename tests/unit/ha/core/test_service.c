@@ -377,6 +377,52 @@ test_wait_for_start_ends(void)
         g_assert_cmpint(step_after(&f, 1), ==, cases[i].state);
         g_assert_cmpstr(f.service->target, ==, cases[i].target);
         g_assert_null(f.service->command);
+        g_assert_false(cases[i].event == FAILS && f.service->was_running);
+        tear_down(&f, NULL);
+    }
+}
+
+static void
+test_rule_added_during_wait(Fixture *f, gconstpointer data)
+{
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    g_autoptr(GPtrArray) rules =
+        ha_rules_parse("node-affinity: pin\n\tresources vm:100\n\tnodes node1\n\tstrict 1\n", NULL);
+
+    report_result(f, HA_RC_OK);
+    request(f, "migrate vm:100 node3");
+    g_assert_cmpint(step_after(f, 0), ==, HA_STATE_STARTED);
+    g_ptr_array_add(nodes, (char *)"node1");
+    g_ptr_array_add(nodes, (char *)"node2");
+    g_ptr_array_add(nodes, (char *)"node3");
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
+    f->crm.affinity = affinity;
+    f->config->run = g_steal_pointer(&f->run);
+    g_assert_cmpint(step_after(f, 1), ==, HA_STATE_STARTED);
+    g_assert_null(f->service->command);
+}
+
+static void
+test_no_full_copy_after_recovery(void)
+{
+    static const struct {
+        const char *request;
+        bool is_kept;
+    } cases[] = {
+        { "relocate vm:100 node3", false },
+        { "relocate vm:100 node2", true },
+        { "migrate vm:100 node3", true },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        set_up(&f, NULL);
+        service_set(&f.round, f.service, HA_STATE_RECOVERY, NULL, NULL, -1);
+        request(&f, cases[i].request);
+        service_set(&f.round, f.service, HA_STATE_STARTED, "node1", NULL, -1);
+        g_assert_cmpint(f.service->command != NULL, ==, cases[i].is_kept);
         tear_down(&f, NULL);
     }
 }
@@ -557,6 +603,10 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/service/wait-for-start-ends", test_wait_for_start_ends);
     g_test_add("/ha/core/service/evacuation-passes-hanging-start", Fixture, NULL, set_up,
                test_evacuation_passes_hanging_start, tear_down);
+    g_test_add("/ha/core/service/rule-added-during-wait", Fixture, NULL, set_up,
+               test_rule_added_during_wait, tear_down);
+    g_test_add_func("/ha/core/service/no-full-copy-after-recovery",
+                    test_no_full_copy_after_recovery);
     g_test_add_func("/ha/core/service/migration-back", test_migration_back);
     g_test_add_func("/ha/core/service/stranded", test_stranded);
     g_test_add_func("/ha/core/service/ended-with-the-lease", test_ended_with_the_lease);
