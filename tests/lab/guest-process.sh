@@ -75,3 +75,30 @@ if command -v swtpm_setup > /dev/null; then
     ok "a VM with a TPM starts"
     same "$(settings node1 102.swtpm.pid | grep -v Umask)" "$(grep -v Umask <<< "$expected")" "swtpm has the same settings"
 fi
+
+# --- post-stop hooks hang after a node reset
+# shellcheck disable=SC2016 # for the hook script
+on node2 sh -c 'printf "#!/bin/sh\n%s\n" "$1" > "$0" && chmod +x "$0"' /mnt/shared/snippets/slow-hook \
+    'echo "$2" >> "/run/phases-$1"; while [ "$2" = post-stop ] && [ -e /mnt/shared/hold ]; do sleep 1; done'
+phases() { on node2 xargs -a "/run/phases-$1"; }
+start_has_waited() { # longer than the 10 s that a task usually waits for the lock
+    [ "$(on node2 sh -c 'ps -o etimes= -p "$(pgrep -of "qmstart:10[5]")"' 2> /dev/null || echo 0)" -gt 13 ]
+}
+guest_create_idle node2 105 --hookscript shared:snippets/slow-hook --onboot 1 --startup order=2 --start 1 > /dev/null &&
+    guest_create_idle node2 106 --hookscript shared:snippets/slow-hook --start 1 > /dev/null &&
+    guest_create_idle node2 107 --onboot 1 --startup order=1,up=3 > /dev/null && on node2 touch /mnt/shared/hold &&
+    lab power reset node2 && within 60 node_has_booted node2
+ok "a node with hook scripts is reset"
+within 40 guest_runs_on 107 node2; ok "a VM starts at boot while the post-stop hooks of others hang"
+soon 10 post-stop "one hook runs" phases 105
+soon 10 post-stop "and the other at the same time" phases 106
+within 30 start_has_waited; ok "a start at boot waits for the VM's own hook"
+on node2 rm /mnt/shared/hold
+soon 30 "post-stop $run" "and then succeeds" phases 105
+same "$(phases 106)" post-stop "each hook has run once"
+
+# Without quorum, lrmd cannot clear the run record before it is stopped.
+on node2 qm start 106 > /dev/null && lab power off node1 && lab power reset node2 && within 60 node_has_booted node2 &&
+    daemons stop lrmd node2 && lab power on node1 && within 90 on node2 qm start 106
+ok "after a reset, a VM starts before the reconciliation"
+same "$(phases 106)" "post-stop $run" "that start runs the post-stop hook first"

@@ -6,11 +6,14 @@
 #include "guest/config/file.h"
 #include "guest/device/hook_script.h"
 #include "storage/storage.h"
+#include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
 #define HOOK_MS 600000
 #define GIVEN_UP_MS 5 /* until a script is ended that nobody waits for any more */
+
+static bool defers_post_stop;
 
 /* @source: (nullable): node that the guest is still on, or has just come from */
 static HookScript *
@@ -82,18 +85,27 @@ marker_path(uint32_t vmid)
     return g_strdup_printf(Q_GUEST_RUN_DIR "/%u" GUEST_HOOK_MARKER, vmid);
 }
 
-void
-guest_hook_begin_run(const GuestCall *call)
+static bool
+create_marker(const GuestCall *call)
 {
     g_autofree char *path = marker_path(call->vmid);
-    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int fd = q_file_make_dir(Q_GUEST_RUN_DIR, 0755, NULL)
+                 ? open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)
+                 : -1;
 
     if (fd < 0) {
         guest_say(call, "WARN: cannot create '%s', so a crash may skip the post-stop hook: %s",
                   path, g_strerror(errno));
-        return;
+        return false;
     }
     close(fd);
+    return true;
+}
+
+void
+guest_hook_begin_run(const GuestCall *call)
+{
+    create_marker(call);
 }
 
 bool
@@ -105,12 +117,38 @@ guest_hook_post_stop_is_due(uint32_t vmid)
 }
 
 void
-guest_hook_end_run(const GuestCall *call, bool removed_record)
+guest_hook_defer_post_stop(void)
+{
+    defers_post_stop = true;
+}
+
+void
+guest_hook_run_post_stop(const GuestCall *call)
 {
     g_autofree char *path = marker_path(call->vmid);
 
-    if (removed_record || guest_hook_post_stop_is_due(call->vmid)) {
-        guest_hook(call, "post-stop", NULL);
-        unlink(path);
+    guest_hook(call, "post-stop", NULL);
+    unlink(path);
+}
+
+static bool
+has_script(const GuestCall *call)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
+
+    return file != NULL && guest_get(guest_config_main(file->config), "hookscript") != NULL;
+}
+
+void
+guest_hook_end_run(const GuestCall *call, bool removed_record)
+{
+    bool is_marked =
+        guest_hook_post_stop_is_due(call->vmid) || (removed_record && create_marker(call));
+
+    if (is_marked && defers_post_stop && has_script(call)) {
+        return;
+    }
+    if (is_marked || removed_record) {
+        guest_hook_run_post_stop(call);
     }
 }

@@ -19,7 +19,7 @@ bool guest_hook_arriving(const GuestCall *call, const char *source, const char *
  * marker file, VMID.hooked, says that post-stop is still due. Callers hold the VM's operation lock.
  */
 #define GUEST_HOOK_MARKER ".hooked"
-enum { GUEST_POST_STOP_MS = 60000 }; /* its time limit: the node's reconciliation waits for it */
+enum { GUEST_POST_STOP_MS = 60000 }; /* its time limit: the VM's next start waits for it */
 
 void guest_hook_begin_run(const GuestCall *call);
 bool guest_hook_post_stop_is_due(uint32_t vmid); /* needs no lock; true while the hook runs, too */
@@ -27,3 +27,9 @@ bool guest_hook_post_stop_is_due(uint32_t vmid); /* needs no lock; true while th
  *  @removed_record: by the caller. Then post-stop runs even without a marker, which a reboot
  * removes and release 0.4.0 does not write */
 void guest_hook_end_run(const GuestCall *call, bool removed_record);
+
+/** guest_hook_defer_post_stop: for a daemon that serves all VMs, before it starts their work. In
+ * this process guest_hook_end_run() then only leaves the marker, and the daemon calls
+ *  guest_hook_run_post_stop() in a separate thread for each VM. */
+void guest_hook_defer_post_stop(void);
+void guest_hook_run_post_stop(const GuestCall *call); /* and removes the marker */

@@ -149,7 +149,7 @@ is_recorded(CfsClient *cfs, GPtrArray *runs, uint32_t vmid)
 }
 
 /* Sockets and taps of guests that were ended with their lease, and whose record is another node's
- * by now. Also the post-stop hook of a VM whose record the LRM has removed. */
+ * by now. Also the hook marker of a VM without a script, if the LRM has removed its record. */
 static void
 clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray *runs, bool *later)
 {

@@ -2,12 +2,14 @@
 #include <gio/gio.h>
 #include "cfs/client/conditions.h"
 #include "guest/config/import_hold.h"
+#include "guest/device/hook.h"
 #include "guest/effects.h"
 #include "guest/migrate/migrate.h"
 #include "guest/node/ballooning.h"
 #include "guest/node/corrupt_disk.h"
 #include "guest/node/onboot.h"
 #include "guest/node/paused.h"
+#include "guest/node/post_stop.h"
 #include "guest/node/reconcile.h"
 #include "guest/operation/operation.h"
 #include "guest/power/lifecycle_priv.h"
@@ -124,6 +126,7 @@ reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable
         operation_recover_all(cfs, &guest_effects);
         restore_tasks_start(cfs);
         retry_storage_errors(steward, cfs);
+        guest_post_stop_start_due(cfs, steward->program, &unsettled);
         g_task_return_int(task, unsettled);
     } else {
         g_task_return_error(task, error);
@@ -402,6 +405,7 @@ guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWat
 {
     GuestSteward *steward = g_new0(GuestSteward, 1);
 
+    guest_hook_defer_post_stop();
     steward->program = g_strdup(program);
     steward->is_recoverable = is_recoverable;
     steward->notify = notify;

@@ -773,6 +773,23 @@ check_disks(const Start *start, bool after_hook, GError **error)
            || start->call->check_disks(start->call, error);
 }
 
+/* After a reboot, a start may come before the reconciliation. The record is removed first, so that
+ * the hook does not run again if this start fails. */
+static void
+end_run_of_earlier_boot(const Start *start)
+{
+    const GuestCall *call = start->call;
+    g_auto(GuestRecord) record = { 0 };
+
+    if (guest_get(guest_config_main(start->file->config), "hookscript") != NULL
+        && guest_record_read(call->cfs, call->vmid, &record, NULL)
+        && record.kind == GUEST_RECORD_DEAD && !record.migrating
+        && g_str_equal(record.node, cfs_client_node(call->cfs))
+        && guest_record_remove(call->cfs, call->vmid, record.start_id, NULL)) {
+        guest_hook_end_run(call, true);
+    }
+}
+
 static bool
 start_inside(Start *start, GError **error)
 {
@@ -783,8 +800,11 @@ start_inside(Start *start, GError **error)
     start->file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (start->file == NULL || !find_state(start, error) || !check_config(start, error)
         || !check_not_running(call, error) || !check_import(call, error)
-        || !live_restore_find(call->cfs, start->file, &start->restore, error)
-        || !guest_settle_record(call, &record, error)) {
+        || !live_restore_find(call->cfs, start->file, &start->restore, error)) {
+        return false;
+    }
+    end_run_of_earlier_boot(start);
+    if (!guest_settle_record(call, &record, error)) {
         return false;
     }
     guest_hook_end_run(call, false);
@@ -829,17 +849,33 @@ start_inside(Start *start, GError **error)
     return true;
 }
 
-/* The post-stop hook of a crashed VM may hold the lock. HA would count a timeout as a failed start.
- */
+static bool
+waits_for_hook(const GuestCall *call)
+{
+    return guest_hook_post_stop_is_due(call->vmid)
+           && (guest_is_guarded(call) || !guest_running(call->vmid));
+}
+
+/* The VM's post-stop hook may hold the lock. A timeout would leave the VM down, and HA would count
+ * it as a failed start. After a reboot, the hook may become due during the first wait. */
 static Operation *
 begin_start(const GuestCall *call, GError **error)
 {
     enum { CLEANUP_MS = 10000 };
 
-    return guest_is_guarded(call) && guest_hook_post_stop_is_due(call->vmid)
-               ? operation_begin_within(call, OPERATION_START, GUEST_POST_STOP_MS + CLEANUP_MS,
-                                        error)
-               : operation_begin(call, OPERATION_START, error);
+    if (!waits_for_hook(call)) {
+        g_autoptr(GError) cause = NULL;
+        Operation *operation = operation_begin(call, OPERATION_START, &cause);
+
+        if (operation != NULL) {
+            return operation;
+        }
+        if (!g_error_matches(cause, Q_ERROR, Q_ERROR_BUSY) || !waits_for_hook(call)) {
+            q_propagate_error(error, &cause);
+            return NULL;
+        }
+    }
+    return operation_begin_within(call, OPERATION_START, GUEST_POST_STOP_MS + CLEANUP_MS, error);
 }
 
 bool
