@@ -192,6 +192,32 @@ reap(pid_t pid, int64_t deadline_ms)
     }
 }
 
+/* A child may close its outputs long before it exits, and tick() must still be able to end it.
+ * Returns: as reap(); -1 also with @why */
+static int
+reap_with_ticks(pid_t pid, const QRunOptions *options, const char *out, int64_t deadline_ms,
+                const char **why)
+{
+    if (options == NULL || options->tick == NULL) {
+        return reap(pid, deadline_ms);
+    }
+    for (;;) {
+        int64_t tick_ms = q_clock_mono_ms() + (options->tick_ms > 0 ? options->tick_ms : TICK_MS);
+
+        if (deadline_ms != 0 && deadline_ms <= tick_ms) {
+            return reap(pid, deadline_ms);
+        }
+        int status = reap(pid, tick_ms);
+        if (status >= 0 || q_clock_mono_ms() < tick_ms) { /* early: waitpid() has failed */
+            return status;
+        }
+        if (!options->tick(out, options->data)) {
+            *why = "cancelled";
+            return -1;
+        }
+    }
+}
+
 static gpointer
 reap_later(gpointer pid)
 {
@@ -235,7 +261,7 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
     }
     const char *why = NULL;
     bool done = pump(pid, fds, options, out_text, err_text, deadline, &why);
-    int status = done ? reap(pid, deadline) : -1;
+    int status = done ? reap_with_ticks(pid, options, out_text->str, deadline, &why) : -1;
     for (int i = 0; i < 3; i++) {
         if (fds[i] >= 0) {
             close(fds[i]);

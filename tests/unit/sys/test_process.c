@@ -177,6 +177,28 @@ test_unkillable(void)
     }
 }
 
+static bool
+cancel_when_closed(const char *out, gpointer calls)
+{
+    enum { CALLS = 20 };
+
+    return *out == '\0' || ++*(int *)calls < CALLS;
+}
+
+static void
+test_cancel_without_outputs(void)
+{
+    const char *argv[] = { "sh", "-c", "echo closing; exec sleep 600 >&- 2>&-", NULL };
+    int calls = 0;
+    QRunOptions options = {
+        .timeout_ms = 20000, .tick = cancel_when_closed, .tick_ms = 50, .data = &calls
+    };
+    g_autoptr(GError) error = NULL;
+
+    g_assert_false(q_run_ok(argv, &options, NULL, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_BUSY);
+}
+
 static uint64_t
 count_calls(pid_t child, gpointer data)
 {
@@ -232,6 +254,7 @@ main(int argc, char **argv)
     g_test_add_func("/process/unkillable", test_unkillable);
     g_test_add_func("/process/missing", test_missing);
     g_test_add_func("/process/large-output", test_large_output);
+    g_test_add_func("/process/cancel-without-outputs", test_cancel_without_outputs);
     g_test_add_func("/process/alive", test_alive);
     g_test_add_func("/process/names", test_names);
     return g_test_run();
