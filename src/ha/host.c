@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "cfs/client/conditions.h"
 #include "guest/config/cluster_shutdown.h"
+#include "guest/device/hook.h"
 #include "guest/operation/copies.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/gate.h"
@@ -288,6 +289,12 @@ env_abort_job(HaEnv *env, uint64_t id)
 }
 
 static bool
+env_cancel_post_start(HaEnv *env, const char *sid, int64_t limit_ms)
+{
+    return guest_hook_cancel_post_start(ha_sid_vmid(sid), limit_ms);
+}
+
+static bool
 env_adopt_move(HaEnv *env, const char *sid, uint64_t id)
 {
     return ha_jobs_adopt_move(((HaHost *)env)->jobs, sid, id);
@@ -405,6 +412,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
         .commit = ha_host_commit,
         .submit = env_submit,
         .abort_job = env_abort_job,
+        .cancel_post_start = env_cancel_post_start,
         .adopt_move = env_adopt_move,
         .power = local ? NULL : ha_host_power,
         .emit = env_emit,

@@ -6,6 +6,7 @@
 #include "guest/config/file.h"
 #include "guest/device/hook_script.h"
 #include "storage/storage.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -36,10 +37,47 @@ guest_hook(const GuestCall *call, const char *phase, GError **error)
     return guest_hook_arriving(call, NULL, phase, NULL, error);
 }
 
-static bool
-goes_on(const char *out, gpointer given_up)
+/* This file exists while the post-start hook runs, and holds the monotonic time at which it began.
+ * Its removal cancels the hook. Unlike a signal, that cannot hit another step of the start. */
+static char *
+post_start_path(uint32_t vmid)
 {
-    return !g_atomic_int_get((const int *)given_up);
+    return g_strdup_printf(Q_GUEST_RUN_DIR "/%u.post-start", vmid);
+}
+
+/* Returns: (transfer full) (nullable): the file; without it the hook cannot be cancelled */
+static char *
+announce_post_start(uint32_t vmid)
+{
+    g_autofree char *path = post_start_path(vmid);
+    g_autofree char *now = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_mono_ms());
+
+    return q_file_write_atomic(path, now, strlen(now), 0600, NULL) ? g_steal_pointer(&path) : NULL;
+}
+
+bool
+guest_hook_cancel_post_start(uint32_t vmid, int64_t limit_ms)
+{
+    enum { MAX_BYTES = 32 };
+    g_autofree char *path = post_start_path(vmid);
+    g_autofree char *began = q_file_read(path, MAX_BYTES, NULL, NULL);
+
+    return began != NULL && q_clock_mono_ms() - g_ascii_strtoll(began, NULL, 10) >= limit_ms
+           && unlink(path) == 0;
+}
+
+typedef struct {
+    const int *given_up;    /* (nullable) */
+    const char *post_start; /* (nullable): from announce_post_start() */
+} Cancellation;
+
+static bool
+goes_on(const char *out, gpointer data)
+{
+    const Cancellation *cancellation = data;
+
+    return (cancellation->given_up == NULL || !g_atomic_int_get(cancellation->given_up))
+           && (cancellation->post_start == NULL || access(cancellation->post_start, F_OK) == 0);
 }
 
 bool
@@ -54,18 +92,25 @@ guest_hook_arriving(const GuestCall *call, const char *source, const char *phase
     const char *const argv[] = { script != NULL ? hook_script_path(script) : NULL, vmid, phase,
                                  NULL };
     const char *const env[] = { from, NULL };
+    g_autofree char *post_start =
+        script != NULL && strcmp(phase, "post-start") == 0 ? announce_post_start(call->vmid) : NULL;
+    Cancellation cancellation = { given_up, post_start };
     QRunOptions options = {
         .timeout_ms = strcmp(phase, "post-stop") == 0 ? GUEST_POST_STOP_MS : HOOK_MS,
         .env = source != NULL ? env : NULL,
-        .tick = given_up != NULL ? goes_on : NULL,
-        .tick_ms = GIVEN_UP_MS,
-        .data = (gpointer)given_up,
+        .tick = given_up != NULL || post_start != NULL ? goes_on : NULL,
+        .tick_ms = given_up != NULL ? GIVEN_UP_MS : 0,
+        .data = &cancellation,
     };
 
     if (script == NULL && failed == NULL) {
         return true;
     }
-    if (script != NULL && q_run_ok(argv, &options, &out, &failed)) {
+    bool succeeded = script != NULL && q_run_ok(argv, &options, &out, &failed);
+    if (post_start != NULL) {
+        unlink(post_start);
+    }
+    if (succeeded) {
         if (*g_strchomp(out) != '\0') {
             guest_say(call, "%s", out);
         }

@@ -13,6 +13,11 @@ bool guest_hook(const GuestCall *call, const char *phase, GError **error);
 bool guest_hook_arriving(const GuestCall *call, const char *source, const char *phase,
                          const int *given_up, GError **error);
 
+/** guest_hook_cancel_post_start: from any process: makes the task that has run the VM's post-start
+ *  hook for at least @limit_ms kill the script, log a warning and continue.
+ *  Returns: false: there is no such hook, or it has been cancelled already */
+bool guest_hook_cancel_post_start(uint32_t vmid, int64_t limit_ms);
+
 /*
  * post-stop runs once for each run of a VM, before its next pre-start. Usually the task that
  * removes the run record calls it. The LRM removes the record of a dead QEMU without a task, so a

@@ -145,6 +145,16 @@ drop_old_results(Lrm *lrm)
     }
 }
 
+/* lrm_queue_stops() skips a VM that has a job, and this job has left the VM here. */
+static bool
+misses_shutdown(const Lrm *lrm, const Worker *worker, int rc)
+{
+    if (rc != HA_RC_OK)
+        return lrm_migration_delays_shutdown(lrm, worker);
+    return worker->command == HA_STATE_STARTED && worker->job_id != 0 && lrm_host_goes_down(lrm)
+           && lrm->mode != HA_MODE_MAINTENANCE;
+}
+
 /* Returns: true: it has a result, so drop_old_results() is due. That visits every service. */
 static bool
 finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const char *why)
@@ -178,9 +188,8 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
             has_result = lrm->dirty = true;
         }
     }
-    HaService *stays = rc != HA_RC_OK && lrm_migration_delays_shutdown(lrm, worker)
-                           ? ha_status_service(lrm->view, worker->sid)
-                           : NULL;
+    HaService *stays =
+        misses_shutdown(lrm, worker, rc) ? ha_status_service(lrm->view, worker->sid) : NULL;
     g_ptr_array_remove(lrm->workers, worker);
     if (stays != NULL)
         queue_stop(lrm, stays);
@@ -465,6 +474,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     memset(lrm->under_way, 0, sizeof lrm->under_way);
     for (guint i = lrm->workers->len; i-- > 0;) {
         Worker *worker = lrm->workers->pdata[i];
+        lrm_cancel_post_start(lrm, env, world, worker);
         if (worker->job_id != 0) {
             lrm->under_way[worker->queue] += holds_slot(env, worker);
             lrm_abort_unwanted_start(lrm, env, world, worker);

@@ -215,4 +215,5 @@ bool lrm_stop_awaits_migration(Lrm *lrm, HaEnv *env, const Worker *worker);
 
 /* lrm_slow_starts.c */
 void lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);
+void lrm_cancel_post_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker);
 void lrm_list_slow_starts(const Lrm *lrm, HaEnv *env, const HaWorld *world, GHashTable **waits);

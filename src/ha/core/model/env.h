@@ -474,6 +474,9 @@ struct HaEnv {
     HaOutcome (*submit)(HaEnv *env, const HaJob *job, int *rc);
     /* Kills its task; lrm_job_done() follows. The first call for a move only asks it to end. */
     void (*abort_job)(HaEnv *env, uint64_t id);
+    /* (nullable): Ends the post-start hook of @sid if it has run for @limit_ms. Its task then
+     * succeeds, and QEMU is not touched. Returns: false: there is no such hook */
+    bool (*cancel_post_start)(HaEnv *env, const char *sid, int64_t limit_ms);
     /* Makes the task that already moves @sid the job @id. Returns: false: there is none */
     bool (*adopt_move)(HaEnv *env, const char *sid, uint64_t id);
 

@@ -12,6 +12,7 @@ typedef struct {
     GString *starts; /* the second of each start */
     int moves;       /* they never end */
     int aborts;
+    int64_t post_start_limit_ms; /* of the last cancellation for vm:100 */
     Lrm *lrm;
 } Fixture;
 
@@ -52,6 +53,15 @@ env_abort_job(HaEnv *env, uint64_t id)
 }
 
 static bool
+env_cancel_post_start(HaEnv *env, const char *sid, int64_t limit_ms)
+{
+    if (g_str_equal(sid, "vm:100")) {
+        ((Fixture *)env)->post_start_limit_ms = limit_ms;
+    }
+    return false;
+}
+
+static bool
 env_adopt_move(HaEnv *env, const char *sid, uint64_t id)
 {
     return true;
@@ -73,6 +83,7 @@ set_up(Fixture *f, gconstpointer data)
                       .now = env_now,
                       .submit = env_submit,
                       .abort_job = env_abort_job,
+                      .cancel_post_start = env_cancel_post_start,
                       .adopt_move = env_adopt_move,
                       .emit = env_emit };
     f->world->local = &f->local;
@@ -349,6 +360,45 @@ shut_down(Fixture *f)
     f->lrm->told_to_leave = env_now(&f->env);
 }
 
+/* The task is never aborted once QEMU runs: it may be loading the memory of a hibernated VM. */
+static void
+test_post_start(void)
+{
+    static const struct {
+        HaState state;
+        HaMode mode;
+        bool shuts_down;
+        int limit_s;
+    } cases[] = {
+        { HA_STATE_STARTED, HA_MODE_ACTIVE, false, 0 },
+        { HA_STATE_MIGRATE, HA_MODE_ACTIVE, false, 60 },
+        { HA_STATE_RELOCATE, HA_MODE_ACTIVE, false, 20 },
+        { HA_STATE_REQUEST_STOP, HA_MODE_ACTIVE, false, 20 },
+        { HA_STATE_STARTED, HA_MODE_MAINTENANCE, false, 60 },
+        { HA_STATE_MIGRATE, HA_MODE_MAINTENANCE, true, 20 },
+        { HA_STATE_STARTED, HA_MODE_SHUTDOWN, true, 20 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        g_test_message("case %zu", i);
+        set_up(&f, NULL);
+        f.starts_hang = true;
+        work_until(&f, 5);
+        g_hash_table_add(f.local.running, g_strdup("vm:100"));
+        ha_status_service(f.lrm->view, "vm:100")->state = cases[i].state;
+        f.lrm->mode = cases[i].mode;
+        if (cases[i].shuts_down) {
+            shut_down(&f);
+        }
+        work_until(&f, 100);
+        g_assert_cmpint(f.post_start_limit_ms, ==, cases[i].limit_s * 1000L);
+        g_assert_cmpint(f.aborts, ==, 0);
+        tear_down(&f, NULL);
+    }
+}
+
 /* The second abort kills the task, which a committed post-copy still needs. */
 static void
 test_cancellation(void)
@@ -477,6 +527,7 @@ main(int argc, char **argv)
     g_test_add("/lrm-attempts/withdrawn", Fixture, NULL, set_up, test_withdrawn, tear_down);
     g_test_add("/lrm-attempts/recovery-passes-migrations", Fixture, NULL, set_up,
                test_recovery_passes_migrations, tear_down);
+    g_test_add_func("/lrm-attempts/post-start", test_post_start);
     g_test_add("/lrm-attempts/hanging-starts", Fixture, NULL, set_up, test_hanging_starts,
                tear_down);
     g_test_add("/lrm-attempts/migration-aborts-start", Fixture, NULL, set_up,
