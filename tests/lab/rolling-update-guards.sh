@@ -1,6 +1,7 @@
 #!/bin/bash
 # What holds a rolling update back: a command that does not end, a damaged node, a backup, a synchronous job that is not
-# in sync, and a restarted VM that is not up. Usage: rolling-update-guards.sh BUILD [CASE...]
+# in sync, and a restarted VM that is not up; but not a hook script that hangs.
+# Usage: rolling-update-guards.sh BUILD [CASE...]
 # shellcheck disable=SC2016 # the host's shell expands these
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -104,5 +105,23 @@ case_accept() {
     unit node1 start quorate-netd
 }
 
-for name in ${cases:-command backup sync restart again accept damage}; do "case_$name"; done
+case_hooks() {
+    local vmid
+    on node2 sh -c 'mkdir -p /mnt/shared/snippets; printf "%s\n" "$1" > $0; chmod +x $0' /mnt/shared/snippets/hangs '#!/bin/sh
+case "$(hostname) $1 $2" in "node2 104 pre-start" | "node2 105 post-start") ;; *) exit 0 ;; esac
+mkdir "/run/hanging-$1" || exit 0; exec sleep 1000 > /dev/null 2>&1'
+    for vmid in 104 105; do
+        guest_create_idle node2 $vmid --hookscript shared:snippets/hangs > /dev/null && on node2 ha-manager add vm:$vmid &&
+            within 60 on node2 test -e /run/hanging-$vmid
+        ok "a hook script of VM $vmid hangs"
+    done
+    start --nodes node2 --command 'sleep 999'
+    shows "*at step command*" "hanging hook scripts do not hold up the update"
+    within 60 guest_runs_on 104 node1 node3 && guest_runs_on 105 node1 node3; ok "both VMs have left"
+    is "$(on node2 sh -c 'cat /var/log/pve/tasks/*/*qmstart:105:*')" "*on post-start: cancelled*TASK OK*" "the start of VM 105 has succeeded"
+    is "$(on node2 sh -c 'cat /var/log/pve/tasks/*/*qmigrate:105:*')" "*downtime*" "and it has migrated live"
+    run rolling-update-cancel --force 1 > /dev/null
+}
+
+for name in ${cases:-command backup sync restart again accept damage hooks}; do "case_$name"; done
 same "$(lab history --overlaps)" "" "no VM ran twice"

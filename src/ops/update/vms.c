@@ -6,10 +6,28 @@
 #include "ha/core/model/probe.h"
 #include "ops/ha/files.h"
 #include "ops/update/request.h"
+#include "sys/clock.h"
 #include "task/task.h"
 
+/* HA's maintenance mode ends such a start, and the evacuation waits until the VM has left. A start
+ * that is not slow is awaited, so that the plan includes its VM. */
+static bool
+is_slow_ha_start(const HaStatus *ha, const char *node, JsonObject *task)
+{
+    enum { SLOW_S = 20 };
+    g_autofree char *sid = g_strconcat("vm:", q_json_string(task, "id", ""), NULL);
+    const HaService *service = ha_status_service(ha, sid);
+
+    return q_is_word_of("qmstart hastart", q_json_string(task, "type", ""))
+           && q_clock_wall_s() - q_json_int(task, "starttime", 0) >= SLOW_S && service != NULL
+           && g_strcmp0(service->node, node) == 0
+           && (service->state == HA_STATE_STARTED || service->state == HA_STATE_MIGRATE
+               || service->state == HA_STATE_RELOCATE);
+}
+
+/* @ha: (nullable): also skip the slow starts of its VMs */
 static char *
-running_task(Ops *ops, const char *node, GError **error)
+running_task(Ops *ops, const char *node, const HaStatus *ha, GError **error)
 {
     JsonObject *parameters = q_json_with_string("source", "active");
 
@@ -23,7 +41,8 @@ running_task(Ops *ops, const char *node, GError **error)
         const char *upid = q_json_string(task, "upid", "");
 
         if (!json_object_has_member(task, "endtime") && g_strcmp0(upid, task_own_upid()) != 0
-            && !q_is_word_of("vncproxy vncshell rollingupdate", q_json_string(task, "type", ""))) {
+            && !q_is_word_of("vncproxy vncshell rollingupdate", q_json_string(task, "type", ""))
+            && (ha == NULL || !is_slow_ha_start(ha, node, task))) {
             return g_strdup(upid);
         }
     }
@@ -52,7 +71,8 @@ running_migration(Ops *ops, GError **error)
 char *
 update_awaited_task(Ops *ops, GError **error)
 {
-    g_autofree char *upid = running_task(ops, ops->node, error);
+    g_autoptr(HaStatus) ha = ha_status_read(ops->cfs);
+    g_autofree char *upid = running_task(ops, ops->node, ha, error);
 
     return upid != NULL && *upid == '\0' ? running_migration(ops, error) : g_steal_pointer(&upid);
 }
@@ -78,7 +98,7 @@ update_vm_is_busy(Ops *ops, uint32_t vmid)
 {
     g_autoptr(GuestFile) file = read_vm(ops, vmid);
     g_autofree char *task = file != NULL && !guest_file_check_lock(file, false, NULL)
-                                ? running_task(ops, file->node, NULL)
+                                ? running_task(ops, file->node, NULL, NULL)
                                 : NULL;
 
     return task != NULL && *task != '\0';

@@ -4,7 +4,7 @@
 /* What an evacuation needs to know about VMs and tasks, on whichever node they are. */
 
 /** update_awaited_task: (transfer full): the UPID of a task that works on this node, other than a
- *  console or the caller; "" if there is none */
+ *  console, the caller or a slow start of an HA VM; "" if there is none */
 char *update_awaited_task(Ops *ops, GError **error);
 
 char *update_vm_lock(Ops *ops, uint32_t vmid); /* (transfer full) (nullable): its `lock` */
