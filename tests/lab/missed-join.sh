@@ -36,10 +36,12 @@ within 120 can_write node1 node2 node3; ok "a majority with the node that missed
 
 within 60 on node1 pvecm delnode node4 && caught_up node3 && within 60 on node3 sh -c '! grep -q node4 /etc/corosync/corosync.conf' &&
     lab reinstall node4 && power on node4 && within 120 on node4 test -e /etc/pve/nodes/node4/pve-ssl.pem &&
+    on node3 sed -i 's/config_version: .*/config_version: 300/' /etc/corosync/corosync.conf && on node3 sync &&
     power_off_node3 && join node4 && join node5 && within 60 can_write node4 node5
 ok "two nodes join while node3 is off" || exit
 power off node1 node2 node4 node5 && power on node3 node4 node5
 within 120 can_write node3 node4 node5; ok "a majority gets quorum, although node3 knows neither of the others"
+is "$(on node3 cat /etc/corosync/corosync.conf.edited)" "*config_version: 300*" "its local edit is set aside"
 
 # node1 is lost with a corosync.conf of a higher version than the recovered cluster's.
 power on node1 && within 120 can_write node1 && power_off_node3 && change_conf 's/config_version: .*/config_version: 500/' &&

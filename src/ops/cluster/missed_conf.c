@@ -1,4 +1,5 @@
 #include "ops/cluster/missed_conf.h"
+#include <string.h>
 #include "access/core/ticket.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
@@ -10,6 +11,8 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/service.h"
+
+#define EDITED_FILE COROSYNC_CONF_FILE ".edited"
 
 static int64_t
 version_of(const char *text)
@@ -45,6 +48,30 @@ is_missed(CfsClient *cfs, const char *text)
            && !cfs_quorate(cfs, NULL);
 }
 
+static bool
+lacks_member_of(const char *text, const char *other)
+{
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
+    g_autoptr(CorosyncConf) other_conf = corosync_conf_parse(other, NULL);
+    g_autoptr(GArray) nodes =
+        conf != NULL && other_conf != NULL ? corosync_conf_nodes(other_conf) : NULL;
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        if (!corosync_conf_node(conf, g_array_index(nodes, CorosyncNode, i).name, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+set_edit_aside(const char *edit, GError **error)
+{
+    q_warn("the edited " COROSYNC_CONF_FILE
+           " lacks a member of the cluster: saving it as " EDITED_FILE);
+    return q_file_write_atomic(EDITED_FILE, edit, strlen(edit), 0644, error);
+}
+
 bool
 missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError **error)
 {
@@ -52,11 +79,17 @@ missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError *
     g_autofree char *present = q_file_read_or_empty(COROSYNC_CONF_FILE);
 
     /* A join or leave is under way, or the file has arrived by another way. */
-    if (lock == NULL || *present == '\0' || version_of(present) >= version_of(text)
-        || !is_missed(cfs, text)) {
+    if (lock == NULL || *present == '\0' || !is_missed(cfs, text)) {
         return true;
     }
-    if (!corosync_conf_check_missed(present, text, node, error)
+    /* A local edit may be a repair, so it stays unless it disturbs the ring of the others. */
+    bool is_edited = version_of(present) >= version_of(text);
+    if (is_edited && !lacks_member_of(present, text)) {
+        return true;
+    }
+    g_autofree char *committed = is_edited ? missed_conf_newest(cfs, NULL) : NULL;
+    if (!corosync_conf_check_missed(committed != NULL ? committed : present, text, node, error)
+        || (is_edited && !set_edit_aside(present, error))
         || !corosync_file_install(COROSYNC_CONF_FILE, text, error)) {
         return false;
     }
