@@ -123,5 +123,20 @@ mkdir "/run/hanging-$1" || exit 0; exec sleep 1000 > /dev/null 2>&1'
     run rolling-update-cancel --force 1 > /dev/null
 }
 
-for name in ${cases:-command backup sync restart again accept damage hooks}; do "case_$name"; done
+# The plan is made while a VM that cannot migrate is still starting.
+case_late() {
+    on node3 sh -c 'mkdir -p /mnt/shared/snippets; printf "%s\n" "$1" > $0; chmod +x $0; touch /run/hold' /mnt/shared/snippets/late '#!/bin/sh
+[ "$2" != pre-start ] || while [ -e /run/hold ]; do sleep 0.2; done'
+    guest_create_idle node3 106 --hookscript shared:snippets/late > /dev/null && on node3 ha-manager add vm:106 --state stopped &&
+        on node3 ha-manager rules add node-affinity pin --resources vm:106 --nodes node3 --strict 1 &&
+        on node3 ha-manager set vm:106 --state started && within 120 lab_says "*start task*" on node3 ha-manager explain vm:106
+    ok "the start of a pinned VM is slow"
+    start --nodes node3 --allow-shutdown 1 --command 'sleep 999'
+    within 120 ha_says node1 'node3 (maintenance' && on node3 rm /run/hold
+    shows "*at step command*" "the update plans again when the VM has started"
+    guest_is_nowhere 106; ok "and has shut it down"
+    run rolling-update-cancel --force 1 > /dev/null
+}
+
+for name in ${cases:-command backup sync restart again accept damage hooks late}; do "case_$name"; done
 same "$(lab history --overlaps)" "" "no VM ran twice"

@@ -1,6 +1,7 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
 #include "cfs/client/cluster_version.h"
+#include "guest/qemu/process.h"
 #include "ha/core/model/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
@@ -17,6 +18,7 @@
 
 enum {
     HA_IDLE_MAX_MS = 120000, /* HA has work left, but migrates nothing */
+    REPLAN_MS = 5000,        /* by then HA has begun to migrate a VM that has just started */
     SHUTDOWN_S = 180,        /* as when the host shuts down */
     ROUNDS_MAX = 5,          /* VMs may be started here while others leave */
     EARLIER_VM_MS = 120000,  /* for a VM of a lower start order, besides its `up` delay */
@@ -276,10 +278,25 @@ ha_progress(Ops *ops, const HaStatus *status, bool leaving)
     return progress;
 }
 
+/* A plan omits the VMs that were still starting. */
+static bool
+has_started_since(JsonArray *plan, const HaService *service)
+{
+    uint32_t vmid = ha_sid_vmid(service->sid);
+
+    for (guint i = 0; i < json_array_get_length(plan); i++) {
+        if (q_json_int(json_array_get_object_element(plan, i), "vmid", 0) == vmid) {
+            return false;
+        }
+    }
+    return guest_running(vmid);
+}
+
 /* Until the master has taken the request, and has moved its resources away or back. */
 static bool
-await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
+await_ha(Ops *ops, const Evacuation *evacuation, JsonArray *plan, GError **error)
 {
+    bool leaving = plan != NULL;
     int64_t active_ms = q_clock_mono_ms();
     int64_t excused_until_ms = 0; /* HA has yet to retry a migration that a lock has prevented */
     QWait wait = q_wait_begin(Q_WAIT_FOREVER, UPDATE_POLL_MS); /* only the idle time is limited */
@@ -306,6 +323,9 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
         } else if (is_taken && has_failed(progress.last) && q_clock_mono_ms() > excused_until_ms) {
             return q_set_error(error, Q_ERROR_IO, "HA cannot migrate %s: %s", progress.last->sid,
                                progress.last->own_move->why);
+        } else if (leaving && is_taken && q_clock_mono_ms() - active_ms > REPLAN_MS
+                   && has_started_since(plan, progress.last)) {
+            return true; /* for the next plan */
         } else if (q_clock_mono_ms() - active_ms < HA_IDLE_MAX_MS) {
             continue;
         } else if (!is_taken) {
@@ -425,7 +445,7 @@ evacuate(Ops *ops, const Evacuation *evacuation, GError **error)
                 return false;
             }
         }
-        if (!await_ha(ops, evacuation, true, error)) {
+        if (!await_ha(ops, evacuation, plan, error)) {
             return false;
         }
         if (is_cancelled(evacuation)) {
@@ -530,7 +550,7 @@ evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
         lock != NULL && ops_cfs(ops, error) != NULL ? record_read(ops, error) : NULL;
 
     if (record == NULL || !set_maintenance(ops, false, error)
-        || !await_ha(ops, evacuation, false, error)
+        || !await_ha(ops, evacuation, NULL, error)
         || !start_in_order(ops, evacuation, record, error)) {
         return false;
     }
