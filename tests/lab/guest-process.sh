@@ -102,3 +102,5 @@ on node2 qm start 106 > /dev/null && lab power off node1 && lab power reset node
     daemons stop lrmd node2 && lab power on node1 && within 90 on node2 qm start 106
 ok "after a reset, a VM starts before the reconciliation"
 same "$(phases 106)" "post-stop $run" "that start runs the post-stop hook first"
+on node2 sh -c 'kill -TERM "$(cat /run/qemu-server/106.pid)"; qm wait 106' && within 30 on node2 qm destroy 106
+same "$(phases 106)" "post-stop $run post-stop" "so does the removal of the VM"

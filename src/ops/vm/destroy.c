@@ -3,6 +3,7 @@
 #include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
+#include "guest/device/hook.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/volume/disks.h"
 #include "guest/qemu/gate.h"
@@ -147,6 +148,7 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     if (set == NULL || !vm_destroy_check(args, cfs, file, error)) {
         return false;
     }
+    guest_hook_end_run(&guest, false); /* while the configuration names the script */
     vm_restore_warn_of_loss(ops, file, true);
     if (!mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
         return false;
