@@ -62,6 +62,11 @@ on node2 qm stop 121
 runs_spoiled 113 && write_spoiled node1
 soon 30 "*VM 113 on node 'node1' cannot use its disk virtio0*" "the doctor reports a running VM's disk that QEMU has given up" findings
 on node1 qm stop 113
+events=/run/qemu-server/114.qmp-events
+on node1 pkill -STOP -x quorate-lrmd && runs_spoiled 114 && on node1 mv "$events" "$events.hidden"
+on node1 pkill -CONT -x quorate-lrmd && sleep 3 && write_spoiled node1 && on node1 mv "$events.hidden" "$events"
+soon 30 "*VM 114 on node 'node1' cannot use its disk virtio0*" "also if the LRM has missed QEMU's event" findings
+on node1 qm stop 114
 
 replicated 107
 holder=$(on node2 sh -c 'qemu-nbd --fork --pid-file /run/nbd.pid -k /run/nbd.sock "$0" > /dev/null 2>&1; cat /run/nbd.pid' "$(image 107)")

@@ -27,17 +27,20 @@ find_drive(uint32_t vmid, const char *known)
 }
 
 JsonObject *
-guest_find_corrupt_disks(JsonObject *known)
+guest_find_corrupt_disks(JsonObject *known, bool *is_incomplete)
 {
     g_autoptr(GArray) vmids = guest_list_running();
     JsonObject *drives = json_object_new();
 
+    *is_incomplete = false;
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         g_autofree char *name = g_strdup_printf("%u", vmid);
+        bool is_logged = corrupt_is_logged(vmid);
         g_autofree char *drive =
-            corrupt_is_logged(vmid) ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
+            is_logged ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
 
+        *is_incomplete |= is_logged && drive == NULL;
         q_json_set_optional(drives, name, drive);
     }
     return drives;

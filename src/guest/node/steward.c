@@ -37,7 +37,9 @@ struct GuestSteward {
     bool halted;         /* the last published status listed paused VMs */
     int refs;            /* the daemon, and what is under way */
     JsonObject *corrupt; /* as guest_find_corrupt_disks(); unchanged while it is busy */
-    JsonObject *next_corrupt; /* belongs to the thread while it is busy */
+    JsonObject *next_corrupt;   /* belongs to the thread while it is busy */
+    bool corrupt_is_incomplete; /* likewise */
+    int corrupt_retries;        /* left since QEMU's last event, while the result is incomplete */
 };
 
 static void
@@ -116,7 +118,8 @@ reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable
     bool unsettled = false;
     g_autoptr(CfsClient) cfs = cfs_client_connect(steward->program, &error);
 
-    steward->next_corrupt = guest_find_corrupt_disks(steward->corrupt);
+    steward->next_corrupt =
+        guest_find_corrupt_disks(steward->corrupt, &steward->corrupt_is_incomplete);
     /* A VM cannot leave with the record of a dead run or of an unfinished migration. */
     if (cfs != NULL) {
         cfs_client_set_relay(cfs, true);
@@ -247,6 +250,10 @@ reconciled(GObject *source, GAsyncResult *result, gpointer data)
     }
     steward->busy = false;
     unsettled |= take_corrupt_disks(steward); /* the VM may have paused meanwhile */
+    if (steward->corrupt_is_incomplete && steward->corrupt_retries > 0) {
+        steward->corrupt_retries--;
+        unsettled = true;
+    }
     if (error == NULL && steward->watch != NULL) {
         start_with_node(steward);
         start_deleting(steward);
@@ -361,6 +368,9 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     bool is_corrupt = event == GUEST_WATCH_CORRUPT;
     bool has_changed = event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted);
 
+    if (is_corrupt) {
+        steward->corrupt_retries = ROUND_S * 1000 / MOVING_MS;
+    }
     if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
     } else if ((event == GUEST_WATCH_ENDED || is_corrupt) && steward->soon_source == 0) {

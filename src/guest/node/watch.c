@@ -227,6 +227,13 @@ take_io_error(Watched *guest, const char *reason)
 }
 
 static void
+take_corruption(Watched *guest)
+{
+    guest->awaits_failure = true;
+    tell(guest, GUEST_WATCH_CORRUPT);
+}
+
+static void
 take_event(Watched *guest, const char *name, JsonObject *data)
 {
     const char *action = data != NULL ? q_json_string(data, "action", "") : "";
@@ -249,8 +256,7 @@ take_event(Watched *guest, const char *name, JsonObject *data)
     } else if (strcmp(name, "BLOCK_IO_ERROR") == 0 && strcmp(action, "stop") == 0) {
         take_io_error(guest, q_json_string(data, "reason", NULL));
     } else if (strcmp(name, "BLOCK_IMAGE_CORRUPTED") == 0) {
-        guest->awaits_failure = true;
-        tell(guest, GUEST_WATCH_CORRUPT);
+        take_corruption(guest);
     } else if (strcmp(name, "BLOCK_IO_ERROR") == 0 && guest->awaits_failure) {
         guest->awaits_failure = false;
         tell(guest, GUEST_WATCH_CORRUPT);
@@ -276,6 +282,8 @@ handle_event(Watched *guest, JsonObject *message)
         take_status(guest, status);
     } else if (name != NULL) {
         take_event(guest, name, q_json_object(message, "data"));
+    } else if (answer != NULL && guest->kill_source == 0 && corrupt_is_logged(guest->vmid)) {
+        take_corruption(guest); /* QEMU sends events only from this response to qmp_capabilities */
     }
 }
 
