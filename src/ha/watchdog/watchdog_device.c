@@ -21,7 +21,8 @@
 #define AMT_DRIVER "iamt_wdt" /* of mei_wdt */
 #define IPMI_MODULE "/sys/module/ipmi_watchdog"
 
-enum { SOCKET_WAIT_MS = 200, LONGEST_MINIMUM_S = 60, SMALL_FILE_BYTES = 1024 * 1024 };
+enum { SOCKET_WAIT_MS = 200, SOCKET_SET_ATTEMPTS = 20 };
+enum { LONGEST_MINIMUM_S = 60, SMALL_FILE_BYTES = 1024 * 1024 };
 
 struct WatchdogDevice {
     char *path;
@@ -98,12 +99,19 @@ socket_feed(WatchdogDevice *device)
     return false;
 }
 
+/* A lab that has stalled still applies the request, and first responds to earlier ones. */
 static bool
 socket_set_timeout(WatchdogDevice *device, int timeout_s)
 {
     g_autofree char *set = g_strdup_printf("T %d", timeout_s);
-    int timeout_ms = socket_ask(device->fd, set) < 0 ? -1 : socket_ask(device->fd, "?");
+    int timeout_ms = -1;
 
+    for (int i = 0; i < SOCKET_SET_ATTEMPTS && timeout_ms != timeout_s * 1000; i++) {
+        timeout_ms = socket_ask(device->fd, set);
+        if (timeout_ms < 0 && errno != EAGAIN) {
+            break;
+        }
+    }
     device->timeout_ms = timeout_ms >= 0 ? timeout_ms : device->timeout_ms;
     return timeout_ms >= 0;
 }

@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "ha/watchdog/watchdog_client.h"
+#include "ha/watchdog/watchdog_device.h"
 #include "ha/watchdog/watchdog_holder.h"
 #include "ha/watchdog/watchdog_server.h"
 #include "ha/watchdog/watchdog_wire.h"
@@ -23,6 +24,7 @@ typedef struct {
     GThread *device_thread, *server_thread;
     int stop_device, stop_server;
     int fed, closed, opened, released, resets; /* atomic */
+    int stall_ms;                              /* atomic; before the next response */
     int timeout_s;
 } Bench;
 
@@ -70,6 +72,7 @@ run_device(gpointer data)
             continue;
         }
         text[got] = '\0';
+        g_usleep(g_atomic_int_exchange(&bench->stall_ms, 0) * 1000);
         obey(bench, text);
         int length = g_snprintf(answer, sizeof answer, "T %d 1000", bench->timeout_s);
         send(client, answer, length, MSG_NOSIGNAL);
@@ -358,6 +361,18 @@ test_silent_device_is_refused(Bench *bench, gconstpointer data)
     g_assert_true(watchdog_client_test(bench->socket_path, NULL));
 }
 
+static void
+test_timeout_after_stall(Bench *bench, gconstpointer data)
+{
+    WatchdogDevice *device = watchdog_device_open(bench->device_path, 20, true, false, NULL);
+
+    g_atomic_int_set(&bench->stall_ms, 700);
+    watchdog_device_feed(device, NULL);
+    g_assert_true(watchdog_device_set_timeout(device, 4, NULL));
+    g_assert_cmpint(watchdog_device_timeout_ms(device), ==, 4000);
+    watchdog_device_close(device);
+}
+
 /* ------------------------------------------------------------------ the local manager's side */
 
 static const HaGeneration owner = { 7, 1 };
@@ -513,6 +528,7 @@ main(int argc, char **argv)
     ADD("damaged-file", "armed\n7.1 12", test_damaged_file_feeds_nothing);
     ADD("exit-does-not-feed", NULL, test_exit_does_not_feed);
     ADD("reset-without-holder", NULL, test_reset_without_holder);
+    ADD("timeout-after-stall", NULL, test_timeout_after_stall);
     ADD("client", NULL, test_client);
     ADD("client-too-late", NULL, test_client_too_late);
     ADD("client-requests-reset", NULL, test_client_requests_reset);
