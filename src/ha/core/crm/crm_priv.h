@@ -49,7 +49,20 @@ void service_set(HaRound *round, HaService *service, HaState state, const char *
                  const char *target, int timeout_s);
 /** service_request_stopped: changes the requested state from started to stopped */
 void service_request_stopped(HaRound *round, const HaService *service);
+bool service_start_hangs(const HaRound *round, const HaService *service);
+void service_emit_move(HaRound *round, const char *sid, const char *to, const char *action,
+                       const char *cause);
 void service_step(HaRound *round, HaService *service);
+
+/* pending_command.c */
+void pending_command_drop(HaService *service);
+void pending_command_drop_move(HaRound *round, HaService *service, const char *why);
+void pending_command_drop_unwritable_stop(HaRound *round, HaService *service);
+bool pending_command_is_kept(HaRound *round, const HaService *service, HaState next);
+/** pending_command_run_stopped, pending_command_run_started: for a service in that state.
+ *  Returns: whether its step ends here */
+bool pending_command_run_stopped(HaRound *round, HaService *service);
+bool pending_command_run_started(HaRound *round, HaService *service);
 
 /* recovery.c */
 void service_recover(HaRound *round, HaService *service);
