@@ -26,5 +26,6 @@ bool missed_conf_take(CfsClient *cfs, const char *node, const char *sealed, bool
                       GError **error);
 
 /** missed_conf_install: restarts Corosync with @text, a corosync.conf that is known to come from
- *  the cluster. Does nothing if this node has quorum, or a file that is as new. */
+ *  the cluster. Does nothing if this node has quorum, or a file that is as new and has every
+ * member. */
 bool missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError **error);
