@@ -114,7 +114,9 @@ said=$(n pvecm import --confirm)
 is "$said" "*VM 105 on node 'gone' owns 'shared:105/*--force*" "shared storage is searched for the VMs of an offline node"
 is "$said" "*storage 'local': node 'gone' is not online*" "its local storage is reported"
 n rm -r /etc/pve/nodes/gone
-within 30 guide --confirm; ok "the import is confirmed"
+# HA would avoid a node that still reports a storage as lost.
+storages_are_available() { n pvesh get /cluster/resources --type storage --output-format json | holds 'all(.status == "available")'; }
+within 60 during 2 storages_are_available && within 30 guide --confirm; ok "the import is confirmed"
 within 90 guest_runs_on 100 node2; ok "the HA VM on shared storage runs"
 within 30 guest_runs_on 101 node1; ok "the replicated one runs"
 within 30 guest_runs_on 102 node2; ok "and the one that had migrated"
