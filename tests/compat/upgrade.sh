@@ -113,10 +113,19 @@ same "$(on node1 head -c 1 $replica)" "!" "and overwrites nothing"
 
 marks=0
 fails_over node1 node2 node3 "an old master, and a new node fails"
-refuses_join() {
-    is "$(on node2 pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9 2>&1)" "*'node3' is offline and may run release 0.4.0*" "no node joins meanwhile"
+add_node8='/config_version:/ { $2 += 1 } 1
+    /^nodelist/ { print "node {\nname: node8\nnodeid: 8\nquorum_votes: 0\nring0_addr: 10.77.0.8\nring1_addr: 10.77.1.8\n}" }'
+on node2 sh -ec 'cd /etc/pve; awk "$0" corosync.conf > corosync.conf.new; mv corosync.conf.new corosync.conf' "$add_node8" &&
+    within 60 on node3 grep -q node8 /etc/corosync/corosync.conf
+ok "corosync.conf lists a node that is gone" || exit
+refuses_changes() {
+    local why="*'node3' is offline and may run release 0.4.0*"
+    is "$(on node2 pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9 2>&1)" "$why" "no node joins meanwhile"
+    is "$(on node2 pvecm delnode node8 2>&1)" "$why--force 1*" "and none is removed"
+    is "$(on node2 pvecm delnode node8 --force 1 --dry-run 1 2>&1)" "$why*can be removed*" "except by force, with a warning"
 }
-fails_over node2 node3 node2 "a new master, and an old node fails" refuses_join
+fails_over node2 node3 node2 "a new master, and an old node fails" refuses_changes
+on node2 pvecm delnode node8 > /dev/null 2>&1 && agree_on_writes; ok "the node is removed when the old one is back" || exit
 
 before=$(processes 100 101 500)
 upgrade node1 && runs_on node1 500; ok "node1 is upgraded" || exit

@@ -77,33 +77,19 @@ check_release(CfsClient *cfs, const ClusterAdmit *args, GError **error)
            && format_version_check_node(cluster->version, args->node, format, error);
 }
 
-/* A member of release 0.4.0 that misses a join may never get the new corosync.conf, and then keeps
- * disturbing the ring. The release of an offline member is unknown. */
 static bool
 check_no_old_member_is_offline(CfsClient *cfs, const ClusterAdmit *args, GError **error)
 {
-    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, error);
-    g_autoptr(CorosyncConf) conf = cluster != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
-    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_autofree char *old = NULL;
 
-    if (conf == NULL)
+    if (!cluster_find_offline_old_member(cfs, args->node, &old, error))
         return false;
-    if (cluster->version > FORMAT_VERSION_IMPLICIT || args->force || args->replace)
-        return true;
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    for (guint i = 0; i < nodes->len; i++) {
-        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
-
-        if (node->votes > 0 && strcmp(node->name, args->node) != 0
-            && !g_hash_table_contains(online, node->name))
-            return q_set_error(
-                error, Q_ERROR_BUSY,
-                "node '%s' is offline and may run release 0.4.0, which cannot rejoin "
-                "after it has missed a join. Start that node first, or remove it "
-                "with 'pvecm delnode %s'",
-                node->name, node->name);
-    }
-    return true;
+    return old == NULL || args->force || args->replace
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "node '%s' is offline and may run release 0.4.0, which cannot rejoin "
+                          "after it has missed a join. Start that node first, or remove it "
+                          "with 'pvecm delnode %s'",
+                          old, old);
 }
 
 /* UDP both ways on each link, from the member's own address, in full-size packets. */

@@ -7,9 +7,9 @@
  * copy. None of this needs quorum.
  */
 
-/** missed_conf_newest: (transfer full): the cluster's corosync.conf; "" outside a cluster. After a
- *  boot without quorum, the host's file can be newer than that in /etc/pve. A local edit never
- * counts. */
+/** missed_conf_newest: (transfer full): the cluster's corosync.conf; "" outside a cluster.
+ *  After a boot without quorum, the host's file can be newer than that in /etc/pve.
+ *  A local edit never counts. */
 char *missed_conf_newest(CfsClient *cfs, GError **error);
 
 /** missed_conf_proof: (transfer full) (nullable): what @node shows to get the file */
@@ -26,6 +26,6 @@ bool missed_conf_take(CfsClient *cfs, const char *node, const char *sealed, bool
                       GError **error);
 
 /** missed_conf_install: restarts Corosync with @text, a corosync.conf that is known to come from
- *  the cluster. Does nothing if this node has quorum, or a file that is as new and has every
- * member. */
+ *  the cluster. Does nothing if this node has quorum, or if its own file is as new and has every
+ *  member. */
 bool missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError **error);
