@@ -336,9 +336,7 @@ add_risks(Doctor *doctor, JsonArray *rows)
         JsonObject *risk = json_array_get_object_element(rows, i);
         uint32_t vmid = ha_sid_vmid(q_json_string(risk, "sid", ""));
         JsonObject *row = finding_add(
-            doctor, WARNING, "recovery",
-            "Run the job of a damaged replica. For a device or huge pages, check that the target "
-            "has enough for all these VMs.",
+            doctor, WARNING, "recovery", q_json_string(risk, "remedy", ""),
             "The recovery of VM %u is at risk if node '%s' fails: %s", vmid,
             q_json_string_at(q_json_array(risk, "nodes"), 0), q_json_string(risk, "why", ""));
 

@@ -78,6 +78,17 @@ is "$(on node1 qm set 102 --hookscript local:snippets/hook 2>&1)" \
 is "$(on node2 ha-manager what-if --fail node1)" "*vm:102 does not run*node2*hookscript: 'local:snippets/hook'*" \
     "and what-if knows by then"
 on node1 qm set 102 --delete hookscript
+
+on node1 sh -c 'mkdir -p /mnt/shared/snippets && cp /var/lib/vz/snippets/hook /mnt/shared/snippets && ip link add vmbr7 up type bridge'
+idle 112 --virtio0 shared:0.001 --net0 virtio,bridge=vmbr7 --hookscript shared:snippets/hook && on node1 ha-manager add 112 2> /dev/null &&
+    within 90 ha_has_started node1 112
+soon 90 "*VM 112 might not restart if node1 fails*vmbr7*unless the pre-start hook creates it*" \
+    "the verdict does not count on a hook script to create a bridge" on node2 pvecm verdict
+hook_is_no_risk() { on node2 pvecm verdict --output-format json | holds 'all(.findings[]; .kind != "recovery-at-risk")'; }
+on node2 ip link add vmbr7 up type bridge && within 90 hook_is_no_risk; ok "the warning ends when a node has the bridge"
+recovers 112; ok "and that node is the target"
+on node1 sh -c 'ha-manager remove 112 && qm stop 112 && qm destroy 112' > /dev/null
+
 is "$(on node1 pvesm set shared --nodes node1,node2 2>&1)" "*WARN: VM 102 cannot fail over to node3 (virtio0: storage 'shared'*" \
     "so does a storage that is taken from a node"
 is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:102 cannot leave node1*no-migration*local cdrom image*" \

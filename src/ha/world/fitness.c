@@ -125,6 +125,20 @@ add_copy(HaConfig *config, const GuestNode *node, const GuestReplica *replica)
     ((HaCopy *)g_hash_table_lookup(config->copies, node->name))->damaged = replica->damaged;
 }
 
+/* (nullable). Only a start shows whether a hook script creates what a node lacks. */
+static const char *
+left_to_hook(const GPtrArray *obstacles)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (obstacle->hook_resource != NULL) {
+            return obstacle->text;
+        }
+    }
+    return NULL;
+}
+
 /* Returns: whether the VM can go there without any obstacle, warning or replica */
 static bool
 judge_other(Fitness *fitness, const GuestNode *node)
@@ -155,6 +169,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
     g_autofree char *why_not_moved = guest_obstacles_text(migration, true);
     g_autofree char *warning = guest_obstacles_text(start, false);
     ha_obstacles_add(&config->obstacles, node->name, NULL, why_not_moved, warning);
+    ha_obstacles_set_risk(config->obstacles, node->name, left_to_hook(start));
     return start->len == 0 && migration->len == 0 && config->local_disks == NULL;
 }
 
@@ -239,7 +254,10 @@ ha_fitness_apply_corruption(HaConfig *config, const GuestNeeds *needs, const GPt
         const HaObstacle *known = ha_obstacles_at(config->obstacles, name);
 
         if (!g_str_equal(name, config->node) && known->start == NULL) {
+            g_autofree char *risk = g_strdup(known->risk);
+
             ha_obstacles_add(&config->obstacles, name, NULL, config->corruption, known->warning);
+            ha_obstacles_set_risk(config->obstacles, name, risk);
         }
     }
 }

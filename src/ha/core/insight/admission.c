@@ -205,12 +205,14 @@ add_risks(JsonObject *result, GPtrArray *lost, HaTrial *trial)
 
     for (guint i = 0; i < moves->len; i++) {
         const HaTrialMove *move = moves->pdata[i];
-        g_autofree char *why = ha_outcome_risk(ha_trial_world(trial), moves, move);
+        const char *remedy;
+        g_autofree char *why = ha_outcome_risk(ha_trial_world(trial), moves, move, &remedy);
 
         if (why == NULL)
             continue;
         JsonObject *row = q_json_with_string("sid", move->sid);
         json_object_set_string_member(row, "why", why);
+        json_object_set_string_member(row, "remedy", remedy);
         json_object_set_array_member(row, "nodes", q_json_strings(lost));
         json_array_add_object_element(q_json_array(result, "risks"), row);
     }

@@ -104,9 +104,7 @@ add_risks(JsonArray *statements, JsonArray *rows)
 
         json_object_set_int_member(statement, "vmid", vmid);
         copy_nodes(statement, row);
-        add(statements, statement,
-            "Run the job of a damaged replica. For a device or huge pages, check that the target "
-            "has enough for all these VMs.");
+        add(statements, statement, q_json_string(row, "remedy", NULL));
     }
 }
 

@@ -267,15 +267,24 @@ ha_outcome_contention(const HaWorld *world, const GPtrArray *moves, const HaTria
 }
 
 char *
-ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move)
+ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move,
+                const char **remedy)
 {
     const HaConfig *config = restarted_config(world, move);
     const HaCopy *copy = config != NULL && config->copies != NULL
                              ? g_hash_table_lookup(config->copies, move->to)
                              : NULL;
+    const char *risk = config != NULL ? ha_obstacles_at(config->obstacles, move->to)->risk : NULL;
 
-    if (copy != NULL && copy->damaged)
+    if (copy != NULL && copy->damaged) {
+        *remedy = "Run the replication job, which repairs the replica.";
         return g_strdup_printf("its replica on node '%s' has failed its verification", move->to);
+    }
+    if (risk != NULL) {
+        *remedy = "Add what that node lacks, or start the VM there once to test its hook script.";
+        return g_strdup_printf("on node '%s': %s", move->to, risk);
+    }
+    *remedy = "Check that the target has enough devices or huge pages for all these VMs.";
     return ha_outcome_contention(world, moves, move);
 }
 

@@ -25,9 +25,10 @@ JsonObject *ha_outcome_stays_down(HaTrial *trial, HaView *view, const HaService 
  *  on its target, as does another of @moves. How much of it the target has is not known. */
 char *ha_outcome_contention(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move);
 
-/** ha_outcome_risk: (transfer full) (nullable): that, or that the recovery uses a damaged replica
- */
-char *ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move);
+/** ha_outcome_risk: (transfer full) (nullable): that, or that the recovery uses a damaged replica,
+ *  or that it depends on a hook script. @remedy: (out) (transfer none) */
+char *ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move,
+                      const char **remedy);
 
 /* What the VMs on an online node are configured to use. */
 typedef struct {

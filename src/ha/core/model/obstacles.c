@@ -8,6 +8,7 @@ obstacle_free(gpointer data)
     g_free(obstacle->start);
     g_free(obstacle->migration);
     g_free(obstacle->warning);
+    g_free(obstacle->risk);
     g_free(obstacle);
 }
 
@@ -22,8 +23,19 @@ ha_obstacles_add(GHashTable **table, const char *node, const char *start, const 
         *table = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, obstacle_free);
     }
     HaObstacle *obstacle = g_new(HaObstacle, 1);
-    *obstacle = (HaObstacle){ g_strdup(start), g_strdup(migration), g_strdup(warning) };
+    *obstacle = (HaObstacle){ g_strdup(start), g_strdup(migration), g_strdup(warning), NULL };
     g_hash_table_replace(*table, g_strdup(node), obstacle);
+}
+
+void
+ha_obstacles_set_risk(GHashTable *table, const char *node, const char *risk)
+{
+    HaObstacle *obstacle = table != NULL ? g_hash_table_lookup(table, node) : NULL;
+
+    if (obstacle != NULL) {
+        g_free(obstacle->risk);
+        obstacle->risk = g_strdup(risk);
+    }
 }
 
 GHashTable *
@@ -40,6 +52,7 @@ ha_obstacles_copy(GHashTable *table)
     while (g_hash_table_iter_next(&iter, &node, &value)) {
         const HaObstacle *obstacle = value;
         ha_obstacles_add(&copy, node, obstacle->start, obstacle->migration, obstacle->warning);
+        ha_obstacles_set_risk(copy, node, obstacle->risk);
     }
     return copy;
 }

@@ -156,6 +156,7 @@ put_obstacles(GString *out, GHashTable *obstacles)
         ha_put_string(out, "start", obstacle->start);
         ha_put_string(out, "migration", obstacle->migration);
         ha_put_string(out, "warning", obstacle->warning);
+        ha_put_string(out, "risk", obstacle->risk);
         g_string_append_c(out, '}');
     }
     g_string_append_c(out, '}');
@@ -514,10 +515,12 @@ read_obstacles(JsonObject *rows)
 
     for (GList *node = nodes; node != NULL; node = node->next) {
         JsonObject *row = q_json_object(rows, node->data);
-        if (row != NULL)
-            ha_obstacles_add(&obstacles, node->data, q_json_string(row, "start", NULL),
-                             q_json_string(row, "migration", NULL),
-                             q_json_string(row, "warning", NULL));
+        if (row == NULL)
+            continue;
+        ha_obstacles_add(&obstacles, node->data, q_json_string(row, "start", NULL),
+                         q_json_string(row, "migration", NULL),
+                         q_json_string(row, "warning", NULL));
+        ha_obstacles_set_risk(obstacles, node->data, q_json_string(row, "risk", NULL));
     }
     return obstacles;
 }

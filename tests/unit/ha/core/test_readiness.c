@@ -1,6 +1,7 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/insight/admission.h"
+#include "ha/core/insight/admission_statements.h"
 #include "ha/core/insight/explain.h"
 #include "ha/core/insight/trial.h"
 #include "ha/core/insight/what_if.h"
@@ -331,6 +332,23 @@ test_obstacle(void)
     ha_obstacles_add(&config->obstacles, "node2", "no bridge vmbr7", NULL, NULL);
     ha_obstacles_add(&config->obstacles, "node3", "no bridge vmbr7", NULL, NULL);
     expect_down(world, "it cannot start on node2: no bridge vmbr7");
+}
+
+static void
+test_start_that_depends_on_hook(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    ha_obstacles_add(&config->obstacles, "node2", NULL, NULL, "no ISO image");
+    g_autoptr(JsonObject) certain = ha_admission(world, &timing);
+    g_assert_cmpint(ha_admission_promises(certain), ==, 1);
+
+    ha_obstacles_set_risk(config->obstacles, "node2", "no bridge vmbr7");
+    g_autoptr(JsonObject) at_risk = ha_admission(world, &timing);
+    g_assert_cmpint(ha_admission_promises(at_risk), ==, 0);
+    assert_has(q_json_string(at_risk, "summary", ""),
+               "VM 100 might not restart if node1 fails: on node 'node2': no bridge vmbr7");
 }
 
 static void
@@ -703,6 +721,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/witness", test_witness);
     g_test_add_func("/ha/core/readiness/lock", test_lock);
     g_test_add_func("/ha/core/readiness/obstacle", test_obstacle);
+    g_test_add_func("/ha/core/readiness/start-that-depends-on-hook",
+                    test_start_that_depends_on_hook);
     g_test_add_func("/ha/core/readiness/invalid-pending-change", test_invalid_pending_change);
     g_test_add_func("/ha/core/readiness/contention", test_contention);
     g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
