@@ -480,7 +480,7 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
         return status != NULL;
     }
     report(evacuation, "starting VM %s on %s", vmid, node);
-    g_autoptr(JsonObject) parameters =
+    JsonObject *parameters =
         cluster_version_at_least(ops->cfs, 5) ? q_json_with_int("automatic", 1) : NULL;
     return update_post(ops, node, parameters, error, "/nodes/%s/qemu/%s/status/start", node, vmid)
            || q_prefix_error(error, "cannot start VM %s: ", vmid);
