@@ -4,7 +4,6 @@
 . "$(dirname "$0")/rejoin-lib.sh"
 lab_up 5 --no-cluster
 
-join() { on "$1" pvecm add --token "$(on node1 pvecm token)" --link0 "10.77.0.${1#node}" > /dev/null 2>&1; }
 can_write() { local node; for node; do on "$node" touch "/etc/pve/from-$node" || return; done; }
 power() { local node; for node in "${@:2}"; do lab power "$1" "$node" || return; done; }
 filters() { on "$1" nft list ruleset | grep -q host.in; }

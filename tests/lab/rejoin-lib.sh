@@ -10,6 +10,7 @@ change_conf() { # SED-SCRIPT
 }
 running() { on "$1" corosync-cmapctl -g "$2" | sed 's/.* = //'; } # NODE KEY
 runs_newest() { [ "$(running "$1" totem.config_version)" = "$(on node1 sed -n 's/.*config_version: //p' /etc/pve/corosync.conf)" ]; }
+join() { on "$1" pvecm add --token "$(on node1 pvecm token)" --link0 "10.77.0.${1#node}" > /dev/null 2>&1; }
 add_entry() { on node1 pvecm addnode "node$1" --link0 "10.77.0.$1" --link1 "10.77.1.$1" > /dev/null; }
 power_off_node3() { lab power off node3; within 60 on node1 touch /etc/pve/without-node3; }
 rejoins() { # WHAT

@@ -223,6 +223,22 @@ node_addresses(const Certs *certs)
     return g_strv_builder_end(builder);
 }
 
+/* A node that boots without quorum may not see the last write, and needs its key to fetch a missed
+ * corosync.conf. So the certificate follows in a write of its own. */
+static bool
+write_node_key(const Certs *certs, const char *path, uint64_t version, GError **error)
+{
+    g_autofree char *key = pki_key_new(PKI_NODE_BITS, error);
+    bool lost;
+
+    if (key == NULL)
+        return false;
+    CfsTxn *txn = cfs_txn_new();
+    cfs_txn_if_version(txn, path, version);
+    cfs_txn_write(txn, path, key);
+    return commit(certs, txn, &lost, error);
+}
+
 static bool
 ensure_node_cert(const Certs *certs, bool *again, GError **error)
 {
@@ -250,23 +266,18 @@ ensure_node_cert(const Certs *certs, bool *again, GError **error)
         if (why == NULL && !certs->options->force)
             return true;
     }
-    g_autofree char *new_key = g_strdup(key);
     g_autofree char *probe = key != NULL ? pki_public_key(key, NULL) : NULL;
     if (probe == NULL) {
-        g_free(new_key);
-        new_key = pki_key_new(PKI_NODE_BITS, error);
+        *again = true;
+        return write_node_key(certs, key_path, key_version, error);
     }
-    g_autofree char *new_cert =
-        new_key != NULL ? pki_cert_new(ca, ca_key, new_key, &subject, q_clock_wall_s(), error)
-                        : NULL;
+    g_autofree char *new_cert = pki_cert_new(ca, ca_key, key, &subject, q_clock_wall_s(), error);
     if (new_cert == NULL)
         return false;
     CfsTxn *txn = cfs_txn_new();
     cfs_txn_if_version(txn, CA_CERT, ca_version);
     cfs_txn_if_version(txn, cert_path, cert_version);
     cfs_txn_if_version(txn, key_path, key_version);
-    if (probe == NULL)
-        cfs_txn_write(txn, key_path, new_key);
     cfs_txn_write(txn, cert_path, new_cert);
     if (!commit(certs, txn, again, error))
         return false;
