@@ -209,6 +209,7 @@ report_recovery(const Scenario *scenario, JsonObject *answer, JsonObject *move, 
     guint cost = COST_OTHER_VM * json_array_get_length(q_json_array(answer, "unplaced"));
     bool is_local = scenario->config->copies != NULL;
     bool in_sync = q_json_bool(move, "in-sync", false);
+    bool needs_hook = ha_obstacles_at(scenario->config->obstacles, to)->risk != NULL;
 
     if (scenario->needs_sync && is_local && !in_sync) {
         add_once(plan->problems, "its replica on %s is not in sync", to);
@@ -231,8 +232,12 @@ report_recovery(const Scenario *scenario, JsonObject *answer, JsonObject *move, 
     for (guint i = 0; i < json_array_get_length(unknown); i++) {
         add_once(plan->unknown, "%s", q_json_string_at(unknown, i));
     }
+    if (needs_hook) {
+        add_once(plan->unknown, "whether its hook script creates what %s lacks", to);
+    }
     plan->outcome = g_strdup_printf(
-        "if %s fails, it restarts on %s and loses %s", scenario->config->node, to,
+        "if %s fails, it restarts on %s%s and loses %s", scenario->config->node, to,
+        needs_hook ? ", provided that its hook script creates what that node lacks," : "",
         is_local && !in_sync ? "the writes since the last replication" : "no completed write");
     return cost;
 }

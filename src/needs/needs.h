@@ -96,9 +96,9 @@ GPtrArray *guest_needs_check_start(const GuestNeeds *needs, const GuestNode *nod
  * @obstacles: of a start of the VM on a node other than @home
  * @nodes: (nullable) (element-type GuestNode): the cluster; NULL: the target is already chosen
  *
- * Turns into warnings the obstacles in spite of which a start may succeed, unless an online node
- * other than @home is a better choice: the lack of KVM, and a bridge or device that the VM's
- * pre-start hook may create.
+ * Turns into warnings the obstacles in spite of which a start may succeed: a bridge or device that
+ * the VM's pre-start hook may create, and the lack of KVM, unless an online node other than @home
+ * is a better choice.
  */
 void guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char *home,
                            const GPtrArray *nodes);

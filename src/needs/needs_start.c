@@ -527,19 +527,6 @@ is_alternative(const GuestNode *node, const char *home)
 }
 
 static bool
-exists_elsewhere(const char *resource, const char *home, const GPtrArray *nodes)
-{
-    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        const GuestNode *node = nodes->pdata[i];
-
-        if (is_alternative(node, home) && guest_node_lacks(node, resource) == NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool
 can_start_on(const GuestNeeds *needs, const GuestNode *node)
 {
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
@@ -574,8 +561,7 @@ guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char 
     for (guint i = 0; i < obstacles->len; i++) {
         GuestObstacle *obstacle = obstacles->pdata[i];
 
-        if (obstacle->hook_resource != NULL
-            && !exists_elsewhere(obstacle->hook_resource, home, nodes)) {
+        if (obstacle->hook_resource != NULL) {
             leave_to_hook(obstacle);
         } else if (g_strcmp0(obstacle->key, "kvm") == 0 && accepts_emulation(needs, home, nodes)) {
             g_free(obstacle->text);

@@ -125,18 +125,21 @@ add_copy(HaConfig *config, const GuestNode *node, const GuestReplica *replica)
     ((HaCopy *)g_hash_table_lookup(config->copies, node->name))->damaged = replica->damaged;
 }
 
-/* (nullable). Only a start shows whether a hook script creates what a node lacks. */
-static const char *
+/* (transfer full) (nullable). Only a start shows whether a hook script creates what a node lacks.
+ */
+static char *
 left_to_hook(const GPtrArray *obstacles)
 {
+    g_autoptr(GPtrArray) found = g_ptr_array_new();
+
     for (guint i = 0; i < obstacles->len; i++) {
-        const GuestObstacle *obstacle = obstacles->pdata[i];
+        GuestObstacle *obstacle = obstacles->pdata[i];
 
         if (obstacle->hook_resource != NULL) {
-            return obstacle->text;
+            g_ptr_array_add(found, obstacle);
         }
     }
-    return NULL;
+    return guest_obstacles_text(found, false);
 }
 
 /* Returns: whether the VM can go there without any obstacle, warning or replica */
@@ -168,8 +171,9 @@ judge_other(Fitness *fitness, const GuestNode *node)
             : g_ptr_array_new();
     g_autofree char *why_not_moved = guest_obstacles_text(migration, true);
     g_autofree char *warning = guest_obstacles_text(start, false);
+    g_autofree char *risk = left_to_hook(start);
     ha_obstacles_add(&config->obstacles, node->name, NULL, why_not_moved, warning);
-    ha_obstacles_set_risk(config->obstacles, node->name, left_to_hook(start));
+    ha_obstacles_set_risk(config->obstacles, node->name, risk);
     return start->len == 0 && migration->len == 0 && config->local_disks == NULL;
 }
 

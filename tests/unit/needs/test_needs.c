@@ -240,10 +240,7 @@ test_created_by_hook(Fixture *fixture, gconstpointer data)
     g_ptr_array_add(nodes, target);
     g_ptr_array_add(nodes, third);
     for (size_t i = 0; i < G_N_ELEMENTS(created); i++) {
-        third->offline = false;
-        assert_last_resort(nodes, target, created[i], ": no ", NULL);
         assert_last_resort(NULL, target, created[i], NULL, "unless the pre-start hook");
-        third->offline = true;
         assert_last_resort(nodes, target, created[i], NULL, "unless the pre-start hook");
         assert_last_resort(nodes, target, created[i] + strlen(HOOK), ": no ", NULL);
     }

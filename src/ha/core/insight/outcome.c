@@ -281,7 +281,8 @@ ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove 
         return g_strdup_printf("its replica on node '%s' has failed its verification", move->to);
     }
     if (risk != NULL) {
-        *remedy = "Add what that node lacks, or start the VM there once to test its hook script.";
+        *remedy =
+            "Add what that node lacks, or relocate the VM there once to test its hook script.";
         return g_strdup_printf("on node '%s': %s", move->to, risk);
     }
     *remedy = "Check that the target has enough devices or huge pages for all these VMs.";

@@ -341,6 +341,8 @@ test_start_that_depends_on_hook(void)
     HaConfig *config = cluster_config(world, "vm:100");
 
     ha_obstacles_add(&config->obstacles, "node2", NULL, NULL, "no ISO image");
+    ha_obstacles_add(&config->obstacles, "node3", "no storage", NULL, NULL);
+    config->unfit = g_strsplit("node3", " ", -1);
     g_autoptr(JsonObject) certain = ha_admission(world, &timing);
     g_assert_cmpint(ha_admission_promises(certain), ==, 1);
 
@@ -349,6 +351,53 @@ test_start_that_depends_on_hook(void)
     g_assert_cmpint(ha_admission_promises(at_risk), ==, 0);
     assert_has(q_json_string(at_risk, "summary", ""),
                "VM 100 might not restart if node1 fails: on node 'node2': no bridge vmbr7");
+}
+
+/* Only a hook script can create the bridge of vm:100 on node2. */
+static HaWorld *
+hook_needed_on_node2(void)
+{
+    HaWorld *world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    ha_obstacles_add(&config->obstacles, "node2", NULL, "no bridge vmbr7", "no bridge vmbr7");
+    ha_obstacles_set_risk(config->obstacles, "node2", "no bridge vmbr7");
+    return world;
+}
+
+static void
+test_hook_is_last_resort(void)
+{
+    static const struct {
+        const char *rule, *target;
+    } cases[] = {
+        { "nodes node1,node2,node3", "node3" },
+        { "nodes node1:3,node2:2,node3:1", "node3" },
+        { "nodes node1,node2\n\tstrict 1", "node2" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(HaWorld) world = hook_needed_on_node2();
+
+        world->rules_text =
+            g_strdup_printf("node-affinity: home\n\tresources vm:100\n\t%s\n", cases[i].rule);
+        expect_restart(world, cases[i].target);
+    }
+}
+
+static void
+test_hook_and_replicas(void)
+{
+    g_autoptr(HaWorld) world = hook_needed_on_node2();
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    config->copies = ha_copies_new();
+    ha_copies_add(config->copies, "node2", 990, 600);
+    expect_restart(world, "node2");
+    ha_copies_add(config->copies, "node3", 980, 600);
+    expect_restart(world, "node3");
+    ha_copies_sync(config->copies, "node2", 1, NULL);
+    expect_restart(world, "node2");
 }
 
 static void
@@ -723,6 +772,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/obstacle", test_obstacle);
     g_test_add_func("/ha/core/readiness/start-that-depends-on-hook",
                     test_start_that_depends_on_hook);
+    g_test_add_func("/ha/core/readiness/hook-is-last-resort", test_hook_is_last_resort);
+    g_test_add_func("/ha/core/readiness/hook-and-replicas", test_hook_and_replicas);
     g_test_add_func("/ha/core/readiness/invalid-pending-change", test_invalid_pending_change);
     g_test_add_func("/ha/core/readiness/contention", test_contention);
     g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
