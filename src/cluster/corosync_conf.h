@@ -121,6 +121,12 @@ bool corosync_conf_check_change(const char *old_text, const char *new_text, cons
 bool corosync_conf_check_missed(const char *old_text, const char *new_text, const char *own_name,
                                 GError **error);
 
+/** corosync_text_version: the config_version of a file; 0 if it is invalid */
+int64_t corosync_text_version(const char *text);
+/** corosync_text_same_members: whether both files (nullable) are valid, and have the same cluster
+ *  name, nodes, votes and addresses */
+bool corosync_text_same_members(const char *a, const char *b);
+
 /** corosync_node_name_ok: letters, digits, inner hyphens, at most 63. */
 bool corosync_node_name_ok(const char *name);
 /** corosync_cluster_name_ok: as a node's name, at most 15. */

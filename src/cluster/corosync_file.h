@@ -3,7 +3,11 @@
 
 /* The host's corosync.conf. An administrator can edit it, so a copy tells what the cluster sent. */
 
-/** corosync_file_install: writes @text, which the cluster has committed, to @path */
+/* The first line of a host's corosync.conf that stands in for the cluster's file. */
+#define COROSYNC_FALLBACK_MARK "# Fallback: Corosync cannot start with /etc/pve/corosync.conf.\n"
+
+/** corosync_file_install: writes @text, which the cluster has committed, to @path. A local edit is
+ *  saved as @path.edited. */
 bool corosync_file_install(const char *path, const char *text, GError **error);
 
 /** corosync_file_is_committed: whether @text (nullable) is the last one that was installed */

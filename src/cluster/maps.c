@@ -55,3 +55,18 @@ cluster_maps_release(ClusterMaps *maps)
         maps_close(maps);
     }
 }
+
+int64_t
+cluster_maps_member_version(const ClusterMaps *maps, uint32_t id)
+{
+    g_autofree char *status_key = g_strdup_printf("runtime.members.%u.status", id);
+    g_autofree char *version_key = g_strdup_printf("runtime.members.%u.config_version", id);
+    g_autofree char *status = NULL;
+    uint64_t version = 0;
+
+    if (maps != NULL && cmap_get_string(maps->config, status_key, &status) == CS_OK
+        && g_str_equal(status, "joined")) {
+        cmap_get_uint64(maps->config, version_key, &version);
+    }
+    return (int64_t)version;
+}

@@ -19,3 +19,7 @@ ClusterMaps *cluster_maps_acquire(void);
 
 void cluster_maps_release(ClusterMaps *maps);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ClusterMaps, cluster_maps_release)
+
+/** cluster_maps_member_version: the config_version with which node @id runs; 0 if it is not in this
+ *  node's ring. @maps: (nullable) */
+int64_t cluster_maps_member_version(const ClusterMaps *maps, uint32_t id);

@@ -2,13 +2,14 @@
 # should not have to load them.
 cluster_conf = static_library('cluster-conf',
   'corosync_conf.c', 'corosync_conf_check.c', 'corosync_conf_edit.c', 'corosync_conf_round_trip.c',
+  'corosync_text.c',
   dependencies: [base_dep])
 pure += cluster_conf
 cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [base_dep])
 
 # The host's files of Corosync: cfsd and the commands.
-cluster_file = static_library('cluster-file', 'corosync_file.c', dependencies: [sys_dep])
-cluster_file_dep = declare_dependency(link_with: cluster_file, dependencies: [sys_dep])
+cluster_file = static_library('cluster-file', 'corosync_file.c', dependencies: [sys_dep, cluster_conf_dep])
+cluster_file_dep = declare_dependency(link_with: cluster_file, dependencies: [sys_dep, cluster_conf_dep])
 
 # Keys and certificates: only who makes or checks them should load GnuTLS.
 cluster_pki_deps = [sys_dep, dependency('gnutls')]

@@ -4,6 +4,7 @@
 #include "http/forward.h"
 #include "http/upkeep.h"
 #include "ops/cluster/hosts.h"
+#include "ops/cluster/local_edit.h"
 #include "ops/cluster/missed_conf.h"
 #include "ops/cluster/tree.h"
 #include "sys/clock.h"
@@ -207,6 +208,10 @@ step(gpointer data)
     }
     if (is_quorate && *hosts == '\0' && !cluster_hosts_ensure(cfs, rejoin->node, &error)) {
         q_warn("cannot record this host's ID: %s", error->message);
+        g_clear_error(&error);
+    }
+    if (is_quorate && !local_edit_undo(cfs, rejoin->node, &error)) {
+        q_warn("cannot undo the local edit of corosync.conf: %s", error->message);
     }
     return is_quorate ? OFFER_MS : STEP_MS;
 }

@@ -5,7 +5,9 @@
 #include "backup/jobs.h"
 #include "cfs/client/corosync_test.h"
 #include "cluster/cluster_paths.h"
+#include "cluster/corosync_conf.h"
 #include "cluster/corosync_file.h"
+#include "cluster/maps.h"
 #include "guest/config/file.h"
 #include "history/core/diff.h"
 #include "history/core/files.h"
@@ -193,6 +195,43 @@ passes_corosync(const char *text, const char *own, int *line, GError **error)
     return passes;
 }
 
+/* Corosync may have loaded a change that is newer than the tree of this check. */
+static bool
+is_ahead_of_cluster(const FileCheck *check, int64_t version)
+{
+    g_autofree char *text = cfs_read(check->cfs, "corosync.conf", NULL, NULL, NULL);
+
+    return text != NULL && version > corosync_text_version(text) && cfs_quorate(check->cfs, NULL);
+}
+
+static void
+check_local_edits(const FileCheck *check, const char *text, const char *own)
+{
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+    g_autoptr(GArray) members = conf != NULL ? corosync_conf_nodes(conf) : NULL;
+    g_autoptr(ClusterMaps) maps = conf != NULL ? cluster_maps_acquire() : NULL;
+
+    for (guint i = 0; members != NULL && i < members->len; i++) {
+        const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
+        int64_t version = cluster_maps_member_version(maps, member->id);
+
+        if (g_str_equal(member->name, cfs_client_node(check->cfs))) {
+            version = MAX(version, corosync_text_version(own));
+        }
+        if (version <= corosync_conf_version(conf) || !is_ahead_of_cluster(check, version)) {
+            continue;
+        }
+        JsonObject *row = finding_add(
+            check->doctor, FAULT, "corosync-edited",
+            "To keep the edit, copy that file to /etc/pve. To undo it, run on that node: "
+            "cp /etc/pve/corosync.conf /etc/corosync/ && corosync-cfgtool -R",
+            "A node that reboots may not rejoin, because node '%s' has an "
+            "edited " COROSYNC_CONF_FILE " with a higher config_version than the cluster's",
+            member->name);
+        json_object_set_string_member(row, "node", member->name);
+    }
+}
+
 static void
 check_corosync(FileCheck *check)
 {
@@ -214,6 +253,7 @@ check_corosync(FileCheck *check)
             report_corosync(check, &(ConfigProblem){ line, CONFIG_UNKNOWN, message });
         }
     }
+    check_local_edits(check, text, own);
     if (text != NULL && !corosync_file_check_not_replaced(NULL)) {
         finding_add(check->doctor, FAULT, "replaced-host", HOST_IS_REPLACED_REMEDY,
                     HOST_IS_REPLACED);

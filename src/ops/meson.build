@@ -6,7 +6,7 @@ ops_deps += [rotation_core_dep, history_core_dep, preflight_core_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
-  'cluster/hosts.c', 'cluster/missed_conf.c',
+  'cluster/hosts.c', 'cluster/local_edit.c', 'cluster/missed_conf.c',
   'cluster/add_link.c', 'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
   'cluster/replace.c',
   'keys/checks.c', 'keys/fetch.c', 'keys/node.c', 'keys/report.c', 'keys/rotate.c', 'keys/upkeep.c',

@@ -44,6 +44,17 @@ lab partition node1 node2 node3 && within 60 eval '! node_is_quorate node1' && s
 same "$? $(daemon_pid node1 corosync) $(on node1 cat /etc/corosync/corosync.conf)" "0 $pid $good" "a local edit of the file does not spread after a partition"
 on node3 cp /etc/pve/corosync.conf /etc/corosync/corosync.conf
 
+# A starting Corosync exits while a member runs a higher version.
+on node3 sh -c 'sed -i "s/config_version: .*/config_version: 800/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null
+soon 60 "*node 'node3' has an edited /etc/corosync/corosync.conf*" "the verdict reports a member that runs a local edit" on node1 pvecm verdict
+on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 60 runs_newest node1
+lab power off node2 && lab power on node2 && within 180 runs_newest node3 && within 120 lab_is_whole; ok "the edit is undone, and a rebooted node rejoins"
+is "$(on node3 cat /etc/corosync/corosync.conf.edited)" "*config_version: 800*" "the edit is saved"
+version=$(($(running node1 totem.config_version) + 1))
+on node3 sed -i "s/config_version: .*/config_version: $version/; s/token: .*/token: 1650/" /etc/corosync/corosync.conf &&
+    change_conf '' && within 60 runs_newest node3
+is "$(on node3 cat /etc/corosync/corosync.conf.edited)" "*token: 1650*" "so is one that the cluster's next change replaces"
+
 # Corosync accepts this file in its test, but does not start with it.
 within 60 on node3 test -e /var/lib/quorate/corosync.conf.started && power_off_node3 &&
     change_conf 's/^quorum {/&\n  auto_tie_breaker: 1\n  device {\n    model: net\n    votes: 1\n  }/' && within 60 runs_newest node1

@@ -1,9 +1,6 @@
 #pragma once
 #include "base/error.h"
 
-/* The first line of a host's corosync.conf that stands in for the cluster's file. */
-#define COROSYNC_FALLBACK_MARK "# Fallback: Corosync cannot start with /etc/pve/corosync.conf.\n"
-
 /**
  * corosync_test:
  *

@@ -4,6 +4,7 @@
 #include "cfs/client/corosync_test.h"
 #include "cfs/core/tree.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/corosync_file.h"
 #include "cluster/votequorum.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -15,45 +16,6 @@
 #define PID_FILE "/run/corosync.pid"
 
 enum { COROSYNC_START_MS = 30000 };
-
-/* Returns: (transfer full) (nullable): a text that is equal for files of the same membership */
-static char *
-membership_of(const char *text)
-{
-    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
-
-    if (conf == NULL) {
-        return NULL;
-    }
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    GString *members = g_string_new(corosync_conf_cluster_name(conf));
-    for (guint i = 0; i < nodes->len; i++) {
-        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
-
-        g_string_append_printf(members, "\n%s %u %u", node->name, node->id, node->votes);
-        for (int link = 0; link < COROSYNC_LINKS; link++) {
-            g_string_append_printf(members, " %s",
-                                   node->addr[link] != NULL ? node->addr[link] : "");
-        }
-    }
-    return g_string_free(members, FALSE);
-}
-
-static bool
-same_membership(const char *a, const char *b)
-{
-    g_autofree char *of_a = membership_of(a), *of_b = membership_of(b);
-
-    return of_a != NULL && g_strcmp0(of_a, of_b) == 0;
-}
-
-static int64_t
-version_of(const char *text)
-{
-    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
-
-    return conf != NULL ? corosync_conf_version(conf) : 0;
-}
 
 static bool
 is_older_than_corosync(const char *path)
@@ -86,7 +48,7 @@ save_if_valid(const char *text)
 void
 cfs_fallback_expect_start(CfsFallback *fallback, const char *text)
 {
-    int64_t version = version_of(text);
+    int64_t version = corosync_text_version(text);
 
     if (version != fallback->expected && (int64_t)cluster_running_version() == 0) {
         g_free(fallback->failed);
@@ -115,8 +77,8 @@ cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *presen
         fallback->failed = g_strdup(present);
     }
     /* After a join, the file that it started with is of no use: the reloaded one replaces it. */
-    if (running > 0 && running == version_of(present)
-        && (is_older_than_corosync(path) || !same_membership(present, saved))) {
+    if (running > 0 && running == corosync_text_version(present)
+        && (is_older_than_corosync(path) || !corosync_text_same_members(present, saved))) {
         save_if_valid(present);
     }
     return running > 0;
@@ -127,13 +89,13 @@ cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *presen
 static char *
 stand_in(const CfsFallback *fallback, const char *good, const char *wanted)
 {
-    if (!same_membership(good, wanted) || g_strcmp0(good, fallback->failed) == 0) {
+    if (!corosync_text_same_members(good, wanted) || g_strcmp0(good, fallback->failed) == 0) {
         return NULL;
     }
     size_t marked =
         g_str_has_prefix(good, COROSYNC_FALLBACK_MARK) ? strlen(COROSYNC_FALLBACK_MARK) : 0;
     g_autoptr(CorosyncConf) conf = corosync_conf_parse(good + marked, NULL);
-    g_autofree char *version = g_strdup_printf("%" G_GINT64_FORMAT, version_of(wanted));
+    g_autofree char *version = g_strdup_printf("%" G_GINT64_FORMAT, corosync_text_version(wanted));
 
     corosync_conf_set(conf, "totem", "config_version", version);
     g_autofree char *text = corosync_conf_text(conf);
@@ -147,11 +109,12 @@ cfs_fallback_choose(const CfsFallback *fallback, const char *wanted, const char 
     g_autoptr(GError) error = NULL;
 
     if (g_strcmp0(wanted, saved) == 0
-        || (!same_membership(wanted, present) && !same_membership(wanted, saved))) {
+        || (!corosync_text_same_members(wanted, present)
+            && !corosync_text_same_members(wanted, saved))) {
         return g_strdup(wanted);
     }
     /* The membership has changed so recently that @present was not observed yet. */
-    if (!same_membership(wanted, saved) && g_strcmp0(present, wanted) != 0
+    if (!corosync_text_same_members(wanted, saved) && g_strcmp0(present, wanted) != 0
         && g_strcmp0(present, fallback->failed) != 0) {
         save_if_valid(present);
     }

@@ -1,5 +1,4 @@
 #include "ops/cluster/missed_conf.h"
-#include <string.h>
 #include "access/core/ticket.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
@@ -12,16 +11,6 @@
 #include "sys/log.h"
 #include "sys/service.h"
 
-#define EDITED_FILE COROSYNC_CONF_FILE ".edited"
-
-static int64_t
-version_of(const char *text)
-{
-    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
-
-    return conf != NULL ? corosync_conf_version(conf) : 0;
-}
-
 char *
 missed_conf_newest(CfsClient *cfs, GError **error)
 {
@@ -31,7 +20,8 @@ missed_conf_newest(CfsClient *cfs, GError **error)
         return g_steal_pointer(&text);
     }
     g_autofree char *local = q_file_read_or_empty(COROSYNC_CONF_FILE);
-    return corosync_file_is_committed(local) && version_of(local) > version_of(text)
+    return corosync_file_is_committed(local)
+                   && corosync_text_version(local) > corosync_text_version(text)
                ? g_steal_pointer(&local)
                : g_steal_pointer(&text);
 }
@@ -44,7 +34,8 @@ is_missed(CfsClient *cfs, const char *text)
 {
     g_autofree char *newest = missed_conf_newest(cfs, NULL);
 
-    return newest != NULL && *newest != '\0' && version_of(text) > version_of(newest)
+    return newest != NULL && *newest != '\0'
+           && corosync_text_version(text) > corosync_text_version(newest)
            && !cfs_quorate(cfs, NULL);
 }
 
@@ -64,14 +55,6 @@ lacks_member_of(const char *text, const char *other)
     return false;
 }
 
-static bool
-set_edit_aside(const char *edit, GError **error)
-{
-    q_warn("the edited " COROSYNC_CONF_FILE
-           " lacks a member of the cluster: saving it as " EDITED_FILE);
-    return q_file_write_atomic(EDITED_FILE, edit, strlen(edit), 0644, error);
-}
-
 bool
 missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError **error)
 {
@@ -83,13 +66,12 @@ missed_conf_install(CfsClient *cfs, const char *node, const char *text, GError *
         return true;
     }
     /* A local edit may be a repair, so it stays unless it disturbs the ring of the others. */
-    bool is_edited = version_of(present) >= version_of(text);
+    bool is_edited = corosync_text_version(present) >= corosync_text_version(text);
     if (is_edited && !lacks_member_of(present, text)) {
         return true;
     }
     g_autofree char *committed = is_edited ? missed_conf_newest(cfs, NULL) : NULL;
     if (!corosync_conf_check_missed(committed != NULL ? committed : present, text, node, error)
-        || (is_edited && !set_edit_aside(present, error))
         || !corosync_file_install(COROSYNC_CONF_FILE, text, error)) {
         return false;
     }
@@ -170,7 +152,7 @@ missed_conf_take(CfsClient *cfs, const char *node, const char *sealed, bool *is_
     if (is_older != NULL) {
         g_autofree char *newest = missed_conf_newest(cfs, NULL);
 
-        *is_older = newest != NULL && version_of(text) < version_of(newest);
+        *is_older = newest != NULL && corosync_text_version(text) < corosync_text_version(newest);
     }
     return cluster_exclude_if_replaced(q_json_string(message, "hosts", ""))
            || missed_conf_install(cfs, node, text, error);
