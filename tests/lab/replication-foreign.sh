@@ -17,7 +17,6 @@ sent_kib() { echo $(($(on "$1" cat /sys/class/net/eth1/statistics/tx_bytes) >> 1
 has_sent() { [ $(($(sent_kib node1) - before)) -ge "$1" ]; } # KIB since $before
 log() { on "$1" pvesr log "$id-0"; }
 run() { within 60 on "$1" pvesr run "$id-0" || { log "$1" | sed 's/^/# /'; return 1; }; }
-run_once() { within 60 jobs_rest "$1" && quiet "$1" pvesr run "$id-0"; }
 
 create() { # VMID MIB
     id=$1 disk=tank/vm-$1-disk-0
@@ -28,9 +27,10 @@ is_protected() { within 90 job_copied_since node1 "$id-0" 0; }
 
 sends_changes() { # FROM TEXT: one run, without a failure
     scribble "$1" 1
+    within 60 jobs_rest "$1" # the runs of other jobs must not be counted
     before=$(sent_kib "$1")
-    run_once "$1" && are_equal && [ $(($(sent_kib "$1") - before)) -lt 2048 ]
-    ok "$2" || log "$1" | sed 's/^/# /'
+    quiet "$1" pvesr run "$id-0" && are_equal && [ $(($(sent_kib "$1") - before)) -lt 2048 ]
+    ok "$2" || { echo "$(($(sent_kib "$1") - before)) KiB sent"; sum node1; sum node2; log "$1"; } | sed 's/^/# /'
 }
 
 part_source() {
