@@ -77,7 +77,7 @@ more_lab_tests = [
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal', 'key-rotation',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'forced-recovery-sync', 'start-waits', 'replica-locks', 'replica-edits',
   'corrupt-disk', 'corrupt-disk-shared', 'migrate-unconfirmed', 'shutdown-overlap', 'shutdown-migrations',
-  'join-during-requests', 'join-reload', 'missed-join', 'newest-member', 'replication-resync',
+  'join-during-requests', 'join-reload', 'missed-join', 'newest-member', 'hook-recovery', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
   'discards-during-copy', 'replication-discards', 'replication-durability', 'replication-zfs-replay',
   'rolling-update-guards', 'update-package', 'report', 'migrate-firmware',

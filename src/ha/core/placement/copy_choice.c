@@ -38,7 +38,7 @@ round_copy_access(HaRound *round, const HaService *service, const char *node)
     }
     if (!rules_allow(round, service, node) || round_power_lied(round, node)
         || !ha_config_fits(round_config(round, service->sid), node)
-        || round_safer_node(round, service, node) != NULL
+        || round_has_safer_node(round, service, node)
         || (info->cannot_write != NULL && g_strcmp0(service->node, node) != 0)) {
         return HA_ACCESS_BLOCKED;
     }

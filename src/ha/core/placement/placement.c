@@ -74,7 +74,8 @@ round_is_stuck(HaRound *round, const HaService *service)
     const HaConfig *config = round_config(round, service->sid);
 
     return (lacks_storage(config, service, service->node)
-            || lacks_resource(round, config, service, service->node))
+            || lacks_resource(round, config, service, service->node)
+            || round_has_safer_node(round, service, service->node))
            && (config->run == NULL || g_strcmp0(config->run->node, service->node) != 0);
 }
 
@@ -139,63 +140,17 @@ is_fit(HaRound *round, const HaService *service, const HaConfig *config, const c
            && (!new_there || round_is_lost(round, service) || ha_config_migrates(config, node));
 }
 
-static bool
-has_risk(const HaConfig *config, const char *node)
+bool
+round_is_fit(HaRound *round, const HaService *service, const char *node)
 {
-    return config != NULL && ha_obstacles_at(config->obstacles, node)->risk != NULL;
-}
-
-static bool
-takes_partners(HaRound *round, const HaService *service, const char *node)
-{
-    GPtrArray *sids = ha_affinity_together(round->crm->affinity, service->sid);
-
-    for (guint i = 0; sids != NULL && i < sids->len; i++) {
-        const HaService *partner = ha_status_service(round->status, sids->pdata[i]);
-        const HaConfig *config = partner != NULL ? round_config(round, partner->sid) : NULL;
-
-        if (config != NULL && (has_risk(config, node) || !is_fit(round, partner, config, node)))
-            return false;
-    }
-    return true;
-}
-
-static bool
-has_current_copy(const HaConfig *config, const char *node)
-{
-    const HaCopy *copy = config->copies != NULL ? g_hash_table_lookup(config->copies, node) : NULL;
-
-    return copy != NULL && (copy->current || copy->sync_version != 0);
-}
-
-const char *
-round_safer_node(HaRound *round, const HaService *service, const char *node)
-{
-    const HaConfig *config = round_config(round, service->sid);
-
-    if (!has_risk(config, node) || g_strcmp0(service->node, node) == 0)
-        return NULL;
-    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
-    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
-    for (guint i = 0; i < ha_usage_nodes(round->usage); i++) {
-        const char *other = ha_usage_node_name(round->usage, i);
-
-        if (!has_risk(config, other) && g_strcmp0(service->node, other) != 0
-            && (has_current_copy(config, other) || !has_current_copy(config, node))
-            && (service->failed_nodes == NULL || !contains(service->failed_nodes, other))
-            && ha_group_priority(group, other) != HA_FORBIDDEN
-            && !g_hash_table_contains(apart, other) && is_fit(round, service, config, other)
-            && takes_partners(round, service, other))
-            return other;
-    }
-    return NULL;
+    return is_fit(round, service, round_config(round, service->sid), node);
 }
 
 static bool
 can_host(HaRound *round, const HaService *service, const HaConfig *config, const char *node)
 {
     return is_fit(round, service, config, node)
-           && (service == NULL || round_safer_node(round, service, node) == NULL);
+           && (service == NULL || !round_has_safer_node(round, service, node));
 }
 
 bool

@@ -40,11 +40,15 @@ double round_memory_needed(HaRound *round, const HaService *service, guint node)
 bool round_lacks_memory(HaRound *round, const HaService *service, const char *node);
 /** round_would_stop_on: @service runs, and would be stopped after a migration: @node shuts down */
 bool round_would_stop_on(HaRound *round, const HaService *service, const char *node);
-/** round_safer_node: (nullable): if a start on @node depends on the VM's hook script, a node other
- *  than its own that may take @service and has all it needs */
-const char *round_safer_node(HaRound *round, const HaService *service, const char *node);
 /** round_can_host: @service can run on the online @node, leaving rules aside */
 bool round_can_host(HaRound *round, const HaService *service, const char *node);
+/** round_is_fit: the same, even if round_has_safer_node() */
+bool round_is_fit(HaRound *round, const HaService *service, const char *node);
+
+/* hook_risk.c */
+/** round_has_safer_node: a start on @node depends on the VM's hook script, or that script has
+ *  failed there, and @service can go to a node that has all it needs */
+bool round_has_safer_node(HaRound *round, const HaService *service, const char *node);
 
 /* group_choice.c */
 const char *round_choose(HaRound *round, const HaService *service, HaPreference preference);

@@ -339,8 +339,9 @@ by_disks(const Judged *judged, HaVerdict *verdict)
                        g_strdup(obstacle->start != NULL ? obstacle->start : HA_STORAGE_LOST_TEXT));
     if (obstacle->start != NULL && config->run == NULL)
         return rejects(verdict, HA_VERDICT_REPLICA, g_strdup(obstacle->start));
-    if (round_safer_node(judged->view->round, service, verdict->node) != NULL)
-        return rejects(verdict, HA_VERDICT_REPLICA, g_strdup(obstacle->risk));
+    if (round_has_safer_node(judged->view->round, service, verdict->node))
+        return rejects(verdict, HA_VERDICT_REPLICA,
+                       g_strdup(obstacle->risk != NULL ? obstacle->risk : config->left_to_hook));
     if (config->disks.fault != NULL && g_strcmp0(config->node, verdict->node) == 0)
         return rejects(verdict, HA_VERDICT_REPLICA, g_strdup(config->disks.fault));
     if (!ha_copies_allow(config->copies, service->node, verdict->node))

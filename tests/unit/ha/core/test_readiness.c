@@ -395,6 +395,8 @@ test_hook_and_replicas(void)
     ha_copies_add(config->copies, "node2", 990, 600);
     expect_restart(world, "node2");
     ha_copies_add(config->copies, "node3", 980, 600);
+    expect_restart(world, "node2");
+    ha_copies_add(config->copies, "node3", 990, 600);
     expect_restart(world, "node3");
     ha_copies_sync(config->copies, "node2", 1, NULL);
     expect_restart(world, "node2");
