@@ -138,5 +138,14 @@ case_late() {
     run rolling-update-cancel --force 1 > /dev/null
 }
 
-for name in ${cases:-command backup sync restart again accept damage hooks late}; do "case_$name"; done
+case_bridge() {
+    on node1 sh -c 'mkdir -p /mnt/shared/snippets; printf "%s\n" "$1" > $0; chmod +x $0' /mnt/shared/snippets/bridge '#!/bin/sh
+[ "$2" != pre-start ] || ip link add vmbr7 up type bridge'
+    guest_create_idle node1 107 --net0 virtio,bridge=vmbr7 --hookscript shared:snippets/bridge --startup down=1 --start 1 > /dev/null
+    is "$(update --nodes node1 --allow-shutdown 1 --command 'ip link delete vmbr7')" "*the update is done*" "an update may remove a bridge that a hook script creates"
+    guest_runs_on 107 node1; ok "and the VM runs again"
+    on node1 sh -c 'qm stop 107 && qm destroy 107' > /dev/null
+}
+
+for name in ${cases:-command backup sync restart again accept bridge damage hooks late}; do "case_$name"; done
 same "$(lab history --overlaps)" "" "no VM ran twice"

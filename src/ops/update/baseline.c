@@ -72,6 +72,12 @@ find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states)
             return g_strdup_printf("storage '%s' is not active", id);
         }
     }
+    /* A reboot removes what a hook script has created. */
+    for (guint i = obstacles->len; i-- > 0;) {
+        if (((const GuestObstacle *)obstacles->pdata[i])->hook_resource != NULL) {
+            g_ptr_array_remove_index(obstacles, i);
+        }
+    }
     return guest_obstacles_text(obstacles, true);
 }
 
