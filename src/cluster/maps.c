@@ -1,6 +1,5 @@
 #include "cluster/maps.h"
 #include <poll.h>
-#include <stdbool.h>
 #include <unistd.h>
 #include "cluster/connect.h"
 
@@ -59,14 +58,21 @@ cluster_maps_release(ClusterMaps *maps)
 int64_t
 cluster_maps_member_version(const ClusterMaps *maps, uint32_t id)
 {
-    g_autofree char *status_key = g_strdup_printf("runtime.members.%u.status", id);
-    g_autofree char *version_key = g_strdup_printf("runtime.members.%u.config_version", id);
-    g_autofree char *status = NULL;
+    g_autofree char *key = g_strdup_printf("runtime.members.%u.config_version", id);
     uint64_t version = 0;
 
-    if (maps != NULL && cmap_get_string(maps->config, status_key, &status) == CS_OK
-        && g_str_equal(status, "joined")) {
-        cmap_get_uint64(maps->config, version_key, &version);
+    if (maps != NULL) {
+        cmap_get_uint64(maps->config, key, &version);
     }
     return (int64_t)version;
+}
+
+bool
+cluster_maps_is_joined(const ClusterMaps *maps, uint32_t id)
+{
+    g_autofree char *key = g_strdup_printf("runtime.members.%u.status", id);
+    g_autofree char *status = NULL;
+
+    return maps != NULL && cmap_get_string(maps->config, key, &status) == CS_OK
+           && g_str_equal(status, "joined");
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include <corosync/cmap.h>
 #include <glib.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 /*
@@ -20,6 +21,9 @@ ClusterMaps *cluster_maps_acquire(void);
 void cluster_maps_release(ClusterMaps *maps);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ClusterMaps, cluster_maps_release)
 
-/** cluster_maps_member_version: the config_version with which node @id runs; 0 if it is not in this
- *  node's ring. @maps: (nullable) */
+/** cluster_maps_member_version: the config_version with which node @id was last in this node's
+ *  ring; 0 if it never was. @maps: (nullable) */
 int64_t cluster_maps_member_version(const ClusterMaps *maps, uint32_t id);
+
+/** cluster_maps_is_joined: whether node @id is in this node's ring. @maps: (nullable) */
+bool cluster_maps_is_joined(const ClusterMaps *maps, uint32_t id);

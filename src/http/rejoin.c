@@ -210,7 +210,7 @@ step(gpointer data)
         q_warn("cannot record this host's ID: %s", error->message);
         g_clear_error(&error);
     }
-    if (is_quorate && !local_edit_undo(cfs, rejoin->node, &error)) {
+    if (!local_edit_undo(cfs, rejoin->node, &error)) {
         q_warn("cannot undo the local edit of corosync.conf: %s", error->message);
     }
     return is_quorate ? OFFER_MS : STEP_MS;

@@ -201,7 +201,7 @@ is_ahead_of_cluster(const FileCheck *check, int64_t version)
 {
     g_autofree char *text = cfs_read(check->cfs, "corosync.conf", NULL, NULL, NULL);
 
-    return text != NULL && version > corosync_text_version(text) && cfs_quorate(check->cfs, NULL);
+    return text != NULL && version > corosync_text_version(text);
 }
 
 static void
@@ -210,12 +210,18 @@ check_local_edits(const FileCheck *check, const char *text, const char *own)
     g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
     g_autoptr(GArray) members = conf != NULL ? corosync_conf_nodes(conf) : NULL;
     g_autoptr(ClusterMaps) maps = conf != NULL ? cluster_maps_acquire() : NULL;
+    bool is_quorate = cfs_quorate(check->cfs, NULL);
+    bool is_edited =
+        !corosync_file_is_committed(own) && !g_str_has_prefix(own, COROSYNC_FALLBACK_MARK);
 
     for (guint i = 0; members != NULL && i < members->len; i++) {
         const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
-        int64_t version = cluster_maps_member_version(maps, member->id);
+        /* Without quorum, /etc/pve may be outdated. */
+        int64_t version = is_quorate && cluster_maps_is_joined(maps, member->id)
+                              ? cluster_maps_member_version(maps, member->id)
+                              : 0;
 
-        if (g_str_equal(member->name, cfs_client_node(check->cfs))) {
+        if (g_str_equal(member->name, cfs_client_node(check->cfs)) && is_edited) {
             version = MAX(version, corosync_text_version(own));
         }
         if (version <= corosync_conf_version(conf) || !is_ahead_of_cluster(check, version)) {
@@ -224,9 +230,10 @@ check_local_edits(const FileCheck *check, const char *text, const char *own)
         JsonObject *row = finding_add(
             check->doctor, FAULT, "corosync-edited",
             "To keep the edit, copy that file to /etc/pve. To undo it, run on that node: "
-            "cp /etc/pve/corosync.conf /etc/corosync/ && corosync-cfgtool -R",
-            "A node that reboots may not rejoin, because node '%s' has an "
-            "edited " COROSYNC_CONF_FILE " with a higher config_version than the cluster's",
+            "cp -b /etc/pve/corosync.conf /etc/corosync/ && corosync-cfgtool -R. If Corosync "
+            "cannot reload the file, restart it there: systemctl restart corosync",
+            "Other nodes cannot rejoin after a reboot, because an edit of " COROSYNC_CONF_FILE
+            " has given node '%s' a higher config_version than the cluster's",
             member->name);
         json_object_set_string_member(row, "node", member->name);
     }

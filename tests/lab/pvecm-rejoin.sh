@@ -46,10 +46,15 @@ on node3 cp /etc/pve/corosync.conf /etc/corosync/corosync.conf
 
 # A starting Corosync exits while a member runs a higher version.
 on node3 sh -c 'sed -i "s/config_version: .*/config_version: 800/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null
-soon 60 "*node 'node3' has an edited /etc/corosync/corosync.conf*" "the verdict reports a member that runs a local edit" on node1 pvecm verdict
+soon 60 "*edit of /etc/corosync/corosync.conf has given node 'node3' a higher*" "the verdict reports a member that runs a local edit" on node1 pvecm verdict
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 60 runs_newest node1
 lab power off node2 && lab power on node2 && within 180 runs_newest node3 && within 120 lab_is_whole; ok "the edit is undone, and a rebooted node rejoins"
 is "$(on node3 cat /etc/corosync/corosync.conf.edited)" "*config_version: 800*" "the edit is saved"
+on node3 sh -c 'sed -i "s/config_version: .*/config_version: 801/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null &&
+    lab power off node1 && lab power off node2 && lab power on node1
+soon 60 "*has given node 'node3' a higher*" "without quorum, the doctor of that node reports the edit" on node3 pvecm doctor
+on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 120 on node1 touch /etc/pve/from-node1; ok "and the quorum returns by itself"
+lab power on node2 && within 120 lab_is_whole
 version=$(($(running node1 totem.config_version) + 1))
 on node3 sed -i "s/config_version: .*/config_version: $version/; s/token: .*/token: 1650/" /etc/corosync/corosync.conf &&
     change_conf '' && within 60 runs_newest node3

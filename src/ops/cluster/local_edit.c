@@ -1,4 +1,5 @@
 #include "ops/cluster/local_edit.h"
+#include <string.h>
 #include <sys/stat.h>
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
@@ -9,10 +10,12 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/process.h"
+#include "sys/wait.h"
 
 enum {
     EDIT_GRACE_S = 120, /* the time to copy an edit to /etc/pve, or to the other hosts */
     RELOAD_MS = 30000,
+    RELOAD_PAUSE_MS = 100,
 };
 
 static bool
@@ -23,9 +26,10 @@ is_recent(const char *path)
     return stat(path, &file) != 0 || ABS(q_clock_wall_s() - file.st_mtime) < EDIT_GRACE_S;
 }
 
-/* That proves that the cluster's file works. */
+/* That proves that the cluster's file works. A node that the edit keeps out is in the ring for a
+ * moment each time that it tries. */
 static bool
-runs_on_another_node(const char *text, const char *node)
+works_on_another_node(const char *text, const char *node)
 {
     g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
     g_autoptr(GArray) members = corosync_conf_nodes(conf);
@@ -51,20 +55,36 @@ find_replacement(CfsClient *cfs, const char *node)
 
     return text != NULL && corosync_text_version(present) > corosync_text_version(text)
                    && !corosync_file_is_committed(present) && !is_recent(COROSYNC_CONF_FILE)
-                   && corosync_text_same_members(present, text) && runs_on_another_node(text, node)
+                   && corosync_text_same_members(present, text) && works_on_another_node(text, node)
                ? g_steal_pointer(&text)
                : NULL;
+}
+
+/* Corosync refuses a reload while its membership changes, and a node that is kept out changes it
+ * every few seconds. */
+static bool
+reload(GError **error)
+{
+    const char *const argv[] = { "corosync-cfgtool", "-R", NULL };
+    QWait wait = q_wait_begin(RELOAD_MS, RELOAD_PAUSE_MS);
+    g_autoptr(GError) why = NULL;
+
+    do {
+        g_clear_error(&why);
+        if (q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, &why)) {
+            return true;
+        }
+    } while (strstr(why->message, "CS_ERR_TRY_AGAIN") != NULL && q_wait_pause(&wait, NULL));
+    return q_propagate_error(error, &why);
 }
 
 bool
 local_edit_undo(CfsClient *cfs, const char *node, GError **error)
 {
-    const char *const reload[] = { "corosync-cfgtool", "-R", NULL };
     g_autofree char *unlocked = find_replacement(cfs, node);
     g_autoptr(QFileLock) lock = unlocked != NULL ? q_file_lock(PVECM_LOCK_FILE, 0, NULL) : NULL;
     g_autofree char *text = lock != NULL ? find_replacement(cfs, node) : NULL;
 
     return text == NULL
-           || (corosync_file_install(COROSYNC_CONF_FILE, text, error)
-               && q_run_ok(reload, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, error));
+           || (corosync_file_install(COROSYNC_CONF_FILE, text, error) && reload(error));
 }
