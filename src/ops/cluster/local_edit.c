@@ -74,7 +74,7 @@ reload(GError **error)
         if (q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, &why)) {
             return true;
         }
-    } while (strstr(why->message, "CS_ERR_TRY_AGAIN") != NULL && q_wait_pause(&wait, NULL));
+    } while (strstr(q_error_quote(why), "CS_ERR_TRY_AGAIN") != NULL && q_wait_pause(&wait, NULL));
     return q_propagate_error(error, &why);
 }
 
