@@ -2,12 +2,11 @@
 import { build, context } from 'esbuild';
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { writeManual } from './manual.mjs';
 
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: { watch: { type: 'boolean' }, depfile: { type: 'string' }, target: { type: 'string' } },

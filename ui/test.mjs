@@ -12,9 +12,9 @@ await build({
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node18',
+    target: 'node26',
     external: ['playwright-core', 'axe-core', 'esbuild'],
-    nodePaths: [resolve(import.meta.dirname ?? new URL('.', import.meta.url).pathname, 'node_modules')],
+    nodePaths: [resolve(import.meta.dirname, 'node_modules')],
     logLevel: 'warning',
 });
 const bundles = files.map((file) => resolve(outdir, basename(file).replace(/\.ts$/, '.mjs')));
