@@ -4,8 +4,8 @@ ASAN ?= build-asan
 PACKAGES ?= build-packages
 REPOSITORY ?= build-repository
 NINJA_FLAGS ?=
-# Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
-MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
+# Warnings are errors with CI's compiler, GCC 16. Those of another version must not stop a user's build.
+MESON_FLAGS ?= $(if $(filter 16 16.%,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
 CHECK_OPTIONS = $(if $(filter 1,$(STRICT)),--strict) $(if $(filter 1,$(RECORD)),--record) \
     $(if $(filter undefined,$(origin SHARD)),,'--shard=$(SHARD)')
 # Debian leaves it out for normal users, and after `su` without `-`.
@@ -106,7 +106,7 @@ packages: deps-package
 	@grep -q '^build www' $(PACKAGES)/build.ninja || meson setup --reconfigure $(PACKAGES)
 	@rm -rf $(PACKAGES)/www $(PACKAGES)/package
 	@ninja -C $(PACKAGES) www && test -f $(PACKAGES)/www/index.html || \
-	    { echo "No packages were built: the web console needs Node, npm and access to npm's registry." >&2; exit 1; }
+	    { echo "No packages were built: the web console needs Node.js 26, npm and access to npm's registry." >&2; exit 1; }
 	@ninja -C $(PACKAGES) $(NINJA_FLAGS)
 	@tools/package $(PACKAGES)
 

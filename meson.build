@@ -3,11 +3,16 @@ project('quorate', 'c',
   meson_version: '>= 1.0.0',
   default_options: [
     # Units, and what the programs look for on a host, are where a package puts them.
-    'prefix=/usr', 'c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
+    'prefix=/usr',
+    # C23, by the name that Debian 12's Meson knows.
+    'c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
   ])
 
 fs = import('fs')
 cc = meson.get_compiler('c')
+if cc.get_id() != 'gcc' or cc.version().version_compare('< 16')
+  error('Quorate needs GCC 16 or later, but the compiler is @0@ @1@. Put GCC 16 first in PATH as cc.'.format(cc.get_id(), cc.version()))
+endif
 
 # -iquote: "sys/file.h" is ours, <sys/file.h> the system's. The path is relative, so that a compiler cache serves several checkouts.
 source_directory = run_command('realpath', '--relative-to', meson.project_build_root(), meson.project_source_root() / 'src', check: true)
@@ -22,6 +27,8 @@ project_args = [
     '-Wformat=2', '-Wno-format-nonliteral', '-Wpointer-arith', '-Wwrite-strings',
     '-Werror=implicit-function-declaration', '-Werror=return-type', '-Werror=incompatible-pointer-types',
     '-fno-strict-aliasing', '-fstack-protector-strong'),
+  # Otherwise `= {0}` clears only the first member of a union, and padding may carry stack contents into a message.
+  '-fzero-init-padding-bits=all',
 ]
 add_project_arguments(project_args, language: 'c')
 
@@ -85,7 +92,7 @@ endif
 alias_target('lab-programs', lab_targets)
 
 # The web console, served by quorate-proxyd from beside it. Without Node everything else is built.
-node = find_program('node', required: false)
+node = find_program('node', version: '>= 26', required: false)
 npm = find_program('npm', required: false)
 if node.found() and npm.found()
   custom_target('www', output: 'www', depfile: 'www.d', command: [find_program('ui/build'), '@OUTPUT@', '@DEPFILE@'],
@@ -93,7 +100,7 @@ if node.found() and npm.found()
       'ui/manual.mjs', 'ui/src/manual.html'],
     build_by_default: true, install: true, install_dir: get_option('datadir') / 'quorate')
 else
-  warning('The web console is not built: there is no Node here (apt install nodejs npm)')
+  warning('The web console is not built: it needs Node.js 26 or later, with npm')
 endif
 
 meson.add_install_script('packaging/install-lab', get_option('bindir'), get_option('libexecdir'), programs.keys(), command_links)

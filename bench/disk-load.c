@@ -271,6 +271,7 @@ guest_main(void)
     set_up_interrupts(set_up_disk());
     OUT(uint8_t, SERIAL + 2, 0xc7); /* a FIFO of 14 bytes */
     for (uint32_t at = 0; at < 1 << 20; at += 4) {
+        // NOLINTNEXTLINE(clang-analyzer-core.FixedAddressDereference): the guest has no kernel
         *(volatile uint32_t *)(BUFFER_AT + at) = at * 2654435761U;
     }
     for (;;) {

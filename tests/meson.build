@@ -5,7 +5,7 @@ test_env.set('G_DEBUG', 'fatal-criticals')
 test_env.set('QUORATE_SOURCE', meson.project_source_root())
 
 # A test's own code takes longer to optimize and link than to run. The libraries under test are the product's.
-# GCC 14 uses the precompiled header only with the x86 options that its -O2 implies.
+# GCC uses the precompiled header only with the x86 options that its -O2 implies.
 test_build = {
   'c_args': get_option('optimization') == '2' ? ['-Og', cc.get_supported_arguments('-munroll-only-small-loops', '-mvzeroupper')] : [],
   'link_args': get_option('b_sanitize') == 'none' ? cc.get_supported_link_arguments('-fuse-ld=gold') : [],

@@ -13,8 +13,8 @@ ArchiveOutput *archive_output_new(FileStream *stream, int threads,
 void archive_output_free(ArchiveOutput *output);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ArchiveOutput, archive_output_free)
 
-/** archive_output_write: a VmaOutput. */
-bool archive_output_write(gpointer output, const void *bytes, size_t length,
+/** archive_output_write: a VmaOutput; @data is the ArchiveOutput. */
+bool archive_output_write(gpointer data, const void *bytes, size_t length,
                           GError **error) Q_MUST_CHECK;
 
 /** archive_output_finish: waits until all is on disk. Returns: (transfer full): the SHA-256 */

@@ -8,7 +8,7 @@
 #include "storage/open_volume.h"
 #include "sys/space.h"
 
-G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
+static_assert((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
 enum {
     WRITEBACK_BYTES = 16 * 1024 * 1024,

@@ -23,8 +23,8 @@ GPtrArray *backup_volumes(const GuestSection *section);
  *  a backup would silently lack that disk */
 bool backup_check_drives(const char *text, const GuestSection *section, GError **error);
 
-bool backup_key_is_drive(const char *key); /* also efidisk0 and tpmstate0 */
-char *backup_device_name(const char *key); /* (transfer full): "drive-scsi0" */
+bool backup_key_is_drive(const char *name); /* also efidisk0 and tpmstate0 */
+char *backup_device_name(const char *key);  /* (transfer full): "drive-scsi0" */
 
 /** backup_config_text: (transfer full): qemu-server.conf, with a map line for each included one of
  *  @volumes */

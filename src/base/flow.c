@@ -32,7 +32,7 @@ flows_add(GPtrArray *flows, const Flow *flow)
     const char **strings[] = { &copy->what, &copy->host, &copy->node, &copy->device, &copy->zone };
     QIp address;
 
-    G_STATIC_ASSERT(G_N_ELEMENTS(strings) == G_N_ELEMENTS(owned->strings));
+    static_assert(G_N_ELEMENTS(strings) == G_N_ELEMENTS(owned->strings));
     *copy = *flow;
     for (size_t i = 0; i < G_N_ELEMENTS(strings); i++) {
         *strings[i] = owned->strings[i] = g_strdup(*strings[i]);

@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /* A task that works on a stopped VM's disks has a run record too. Its start ID has this prefix. */
 #define Q_HOLD_ID_PREFIX "hold-"

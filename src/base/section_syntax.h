@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /* What one line of a section file means, however it is spelled. Private to section_config.c.
  * Every @line is free of leading and trailing white space. Results are stored in @strings. */

@@ -29,7 +29,7 @@
     X(trim)                                                                                        \
     X(zero)
 
-#define LIBNBD_POINTER(name) __typeof__(nbd_##name) *(name);
+#define LIBNBD_POINTER(name) typeof(nbd_##name) *(name);
 typedef struct {
     LIBNBD_FUNCTIONS(LIBNBD_POINTER)
 } Libnbd;

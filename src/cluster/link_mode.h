@@ -1,6 +1,5 @@
 #pragma once
 #include <corosync/cmap.h>
-#include <stdbool.h>
 
 /**
  * link_mode_read:

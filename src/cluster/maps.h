@@ -1,7 +1,6 @@
 #pragma once
 #include <corosync/cmap.h>
 #include <glib.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

@@ -7,7 +7,7 @@
 #include "sdn/core/filter.h"
 #include "sdn/core/plan.h"
 
-G_STATIC_ASSERT(SDN_FIREWALL_LINK_GROUP == FW_GROUP_BRIDGE);
+static_assert(SDN_FIREWALL_LINK_GROUP == FW_GROUP_BRIDGE);
 
 static void
 add_set(gpointer name, gpointer texts, gpointer sets)

@@ -1,6 +1,5 @@
 #include "ha/lease_thread.h"
 #include <pthread.h>
-#include <stdbool.h>
 #include "sys/clock.h"
 #include "sys/realtime.h"
 

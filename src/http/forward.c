@@ -33,7 +33,7 @@ enum {
 #define LAST_CALL "Connection: close\r\n"
 
 static bool
-unreachable(GError **error, int status, const char *node, const char *why)
+fail_unreachable(GError **error, int status, const char *node, const char *why)
 {
     q_set_error(error, Q_ERROR_UNREACHABLE, "%s (node '%s')", why, node);
     if (error != NULL) {
@@ -94,7 +94,7 @@ member_addresses(JsonObject *member, const char *node, GError **error)
         g_ptr_array_add(addresses, g_strdup(json_array_get_string_element(known, i)));
     }
     if (addresses->len == 0) {
-        unreachable(error, 595, node, "No route to host: the node's address is not known yet");
+        fail_unreachable(error, 595, node, "No route to host: the node's address is not known yet");
         return NULL;
     }
     return g_steal_pointer(&addresses);
@@ -112,7 +112,7 @@ connect_by(const char *node, const char *text, guint timeout_s, GError **error)
     g_autoptr(GError) cause = NULL;
 
     if (address == NULL) {
-        unreachable(error, 595, node, "No route to host: its address cannot be resolved");
+        fail_unreachable(error, 595, node, "No route to host: its address cannot be resolved");
         return NULL;
     }
     g_socket_client_set_enable_proxy(client, FALSE);
@@ -122,10 +122,10 @@ connect_by(const char *node, const char *text, guint timeout_s, GError **error)
     if (connection == NULL) {
         bool timed_out = g_error_matches(cause, G_IO_ERROR, G_IO_ERROR_TIMED_OUT);
         bool refused = g_error_matches(cause, G_IO_ERROR, G_IO_ERROR_CONNECTION_REFUSED);
-        unreachable(error, timed_out ? 596 : 595, node,
-                    timed_out ? "Connection timed out"
-                    : refused ? "Connection refused"
-                              : "No route to host");
+        fail_unreachable(error, timed_out ? 596 : 595, node,
+                         timed_out ? "Connection timed out"
+                         : refused ? "Connection refused"
+                                   : "No route to host");
         return NULL;
     }
     g_socket_set_timeout(g_socket_connection_get_socket(connection), SILENCE_S);
@@ -225,7 +225,7 @@ start_tls(GSocketConnection *connection, const char *own_node, const char *node,
         || !g_tls_connection_handshake(G_TLS_CONNECTION(tls), g_cancellable_get_current(),
                                        &cause)) {
         bool bad = g_error_matches(cause, G_TLS_ERROR, G_TLS_ERROR_BAD_CERTIFICATE);
-        unreachable(error, 596, node, bad ? "certificate verify failed" : cause->message);
+        fail_unreachable(error, 596, node, bad ? "certificate verify failed" : cause->message);
         return NULL;
     }
     return g_steal_pointer(&tls);
@@ -306,8 +306,8 @@ read_response(GIOStream *tls, const char *node, bool may_upgrade, GError **error
 
     if (response == NULL) {
         bool timed_out = g_error_matches(cause, G_IO_ERROR, G_IO_ERROR_TIMED_OUT);
-        unreachable(error, timed_out ? 596 : 597, node,
-                    timed_out ? "Connection timed out" : cause->message);
+        fail_unreachable(error, timed_out ? 596 : 597, node,
+                         timed_out ? "Connection timed out" : cause->message);
     }
     return response;
 }
@@ -321,7 +321,7 @@ say(GIOStream *tls, const GString *request, const char *node, GError **error)
 
     return g_output_stream_write_all(g_io_stream_get_output_stream(tls), request->str, request->len,
                                      NULL, NULL, &cause)
-           || unreachable(error, 596, node, cause->message);
+           || fail_unreachable(error, 596, node, cause->message);
 }
 
 /* Returns: (transfer none) */
@@ -568,7 +568,7 @@ tunnel_is_open(GIOStream *tls, const char *node, GError **error)
     }
     g_autoptr(JsonNode) answer =
         http_answer_read(response->status, response->phrase, response->body, NULL, error);
-    return answer != NULL && unreachable(error, 597, node, "it does not accept tunnels");
+    return answer != NULL && fail_unreachable(error, 597, node, "it does not accept tunnels");
 }
 
 GIOStream *

@@ -1,6 +1,5 @@
 #include "lab/cgroup_list.h"
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/inotify.h>
 #include <unistd.h>

@@ -73,7 +73,7 @@ send_frame(const Relay *relay, const Frame *frame)
                  (struct sockaddr *)&to, sizeof to);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 run_relay(Relay *relay)
 {
     for (;;) {
@@ -121,7 +121,7 @@ fork_relay(const Lab *lab, Relay *relay, const char *pid_file, GError **error)
 
         setsid();
         lab_cgroup_join(lab->cgroup, 0, NULL);
-        for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        for (int fd = STDIN_FILENO; null >= 0 && fd <= STDERR_FILENO; fd++) {
             dup2(null, fd);
         }
         run_relay(relay);

@@ -91,7 +91,7 @@ lab_system_disk_mount(const Lab *lab, int node, GError **error)
  * A frozen file system outlives its mounts, and keeps the host from dying. So a process outside the
  * host thaws it when @marker is removed or the host loses its power.
  */
-static _Noreturn void
+[[noreturn]] static void
 hold_frozen(int directory, const char *mount_point, const char *marker)
 {
     int64_t until_ms = q_clock_mono_ms() + HANG_MAX_MS;

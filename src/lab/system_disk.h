@@ -13,8 +13,8 @@ bool lab_system_disk_exists(const Lab *lab, int node);
 /** lab_system_disk_mount: in a booting host's mount namespace; does nothing without an image */
 bool lab_system_disk_mount(const Lab *lab, int node, GError **error);
 
-/** lab_system_disk_do: @fault: "full", "read-only", "hang" or "heal" */
-bool lab_system_disk_do(const Lab *lab, const char *fault, const char *node, GError **error);
+/** lab_system_disk_do: @fault: "full", "read-only", "hang" or "heal"; @name: the node */
+bool lab_system_disk_do(const Lab *lab, const char *fault, const char *name, GError **error);
 
 /** lab_system_disk_release: ends all hangs. A process that waits for the disk cannot be killed. */
 void lab_system_disk_release(const Lab *lab);

@@ -1,6 +1,5 @@
 #include "monitor/upgrade_checks.h"
 #include <glob.h>
-#include <stdbool.h>
 #include <string.h>
 #include "base/datacenter_cfg.h"
 #include "base/section_config.h"

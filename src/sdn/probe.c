@@ -54,7 +54,7 @@ open_probe(Probe *probe, GError **error)
     bool is_ipv6 = probe->path->peer.family == 6;
     SocketAddress local = socket_address(&probe->path->local);
     SocketAddress peer = socket_address(&probe->path->peer);
-    G_STATIC_ASSERT(IP_PMTUDISC_PROBE == IPV6_PMTUDISC_PROBE);
+    static_assert(IP_PMTUDISC_PROBE == IPV6_PMTUDISC_PROBE);
     int mode = IP_PMTUDISC_PROBE;
 
     probe->fd = socket(peer.any.sa_family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK,
@@ -144,9 +144,10 @@ await_echoes(GArray *probes, uint16_t id, uint8_t *packet)
 static void
 take_round(GArray *probes, bool is_search, uint16_t id, uint8_t *packet)
 {
-    g_autofree int *steps = g_new0(int, probes->len);
+    guint count = probes->len;
+    g_autofree int *steps = g_new0(int, count);
 
-    for (guint i = 0; i < probes->len; i++) {
+    for (guint i = 0; i < count; i++) {
         const Probe *probe = &g_array_index(probes, Probe, i);
         int low = is_search ? MAX(probe->passes, SMALLEST) : probe->limit - 1;
 
@@ -157,7 +158,7 @@ take_round(GArray *probes, bool is_search, uint16_t id, uint8_t *packet)
         }
     }
     await_echoes(probes, id, packet);
-    for (guint i = 0; is_search && i < probes->len; i++) {
+    for (guint i = 0; is_search && i < count; i++) {
         Probe *probe = &g_array_index(probes, Probe, i);
 
         probe->limit = probe->passes == 0 ? 0 : MIN(probe->limit, probe->passes + steps[i] - 1);

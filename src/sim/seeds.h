@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /* The options of a simulator that runs one history for each seed. */
 typedef struct {

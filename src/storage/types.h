@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /** storage_type_is_supported: storage.cfg may also have types that cannot be used, such as "pbs".
  */

@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /**
  * zfs_cache_enable:

@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /* A thread that writes logs in order, so that a disk that hangs does not block a main loop. */
 typedef struct QBackground QBackground;

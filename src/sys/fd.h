@@ -1,8 +1,8 @@
 #pragma once
 #include "base/error.h"
 
-/** q_write_all: writes all of @data to the blocking @fd. Returns: false with errno set */
-bool q_write_all(int fd, const void *data, size_t length);
+/** q_write_all: writes all of @bytes to the blocking @fd. Returns: false with errno set */
+bool q_write_all(int fd, const void *bytes, size_t length);
 
 /** q_sync_path: fsync of the file or directory @path. @flags: for open(), beside O_RDONLY */
 bool q_sync_path(const char *path, int flags, GError **error) Q_MUST_CHECK;

@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /** q_log_never_block: after q_log_init(), for daemons that must outlast a hung disk. A thread
  * writes the lines from now on; while the log blocks, 256 KiB are kept and the rest is counted and

@@ -163,15 +163,17 @@ follow_task(const char *upid, int link, int worker)
     return store_ended(&archive);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 run_archiver(const Upid *upid, char *title, int link, int worker)
 {
     g_autofree char *text = upid_text(upid);
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
     setpgid(0, 0); /* stopping the task must not stop its archiver */
-    dup2(null, STDIN_FILENO);
-    dup2(null, STDOUT_FILENO);
+    if (null >= 0) {
+        dup2(null, STDIN_FILENO);
+        dup2(null, STDOUT_FILENO);
+    }
     task_set_title(title, "quorate task log");
     bool stored = follow_task(text, link, worker);
     close(link);

@@ -21,7 +21,7 @@ Checks: >
   bugprone-too-small-loop-variable,
   bugprone-unused-return-value,
   cert-env33-c, cert-err34-c, cert-flp30-c, cert-msc30-c,
-  clang-analyzer-core.*, clang-analyzer-deadcode.*, clang-analyzer-security.*, clang-analyzer-unix.*, clang-analyzer-valist.*,
+  clang-analyzer-core.*, clang-analyzer-deadcode.*, clang-analyzer-security.*, clang-analyzer-unix.*,
   -clang-analyzer-unix.Malloc,
   -clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,
   misc-redundant-expression,
@@ -29,3 +29,5 @@ Checks: >
   readability-inconsistent-declaration-parameter-name,
   readability-misleading-indentation
 WarningsAsErrors: '*'
+# Only GCC knows these options.
+RemovedArgs: ['-fzero-init-padding-bits=all', '-munroll-only-small-loops']

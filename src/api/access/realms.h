@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /** api_realm_has_key: whether realms of @type use the setting @name */
 bool api_realm_has_key(const char *type, const char *name);

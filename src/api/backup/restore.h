@@ -20,8 +20,8 @@ typedef struct {
 bool api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error);
 
 /** api_restore_prepare: refuses early what can be refused. The task checks everything again. */
-bool api_restore_prepare(ApiCall *call, const ApiRestore *restore, GError **error);
-bool api_restore_run(ApiCall *call, const ApiRestore *restore, GError **error);
+bool api_restore_prepare(ApiCall *call, const ApiRestore *request, GError **error);
+bool api_restore_run(ApiCall *call, const ApiRestore *request, GError **error);
 
 /* The ApiRestore of a method's arguments, which have RESTORE_PARAMS among them. */
 #define API_RESTORE_OF(args)                                                                       \

@@ -185,6 +185,7 @@ check_create(ApiCall *call, const SetupArgs *args, GError **error)
                     pool.name, call->node);
         return NULL;
     }
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): no callee overwrites the final NULL
     for (char **path = paths; *path != NULL; path++) {
         if (!add_empty_disk(call, disks, *path, error)) {
             return NULL;

@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 #include <glib.h>
 
 /* Changes of single keys of datacenter.cfg's property strings. */

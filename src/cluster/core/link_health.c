@@ -237,7 +237,7 @@ send_round(const LinkHealth *health, Peer *peer, bool all_well, int64_t now_ms)
 
         probe.fits |= (uint8_t)(fits << link);
     }
-    for (probe.link = 0; probe.link < LINKS; probe.link++) {
+    for (probe.link = 0; probe.link < (uint8_t)LINKS; probe.link++) {
         const uint32_t sizes[LINK_PROBE_KINDS] = {
             [LINK_PROBE_SMALL] = all_well ? 0 : LINK_PROBE_SMALL_BYTES,
             [LINK_PROBE_FULL] = peer->probe_bytes[probe.link],

@@ -38,7 +38,7 @@ add_combinations(FwCompiler *compiler, FwChain *chain, FwRule rule, const Lists 
     while (kind < LISTS && lists->values[kind] == NULL) {
         kind++;
     }
-    if (kind == LISTS) {
+    if (kind >= LISTS) {
         fw_chain_add(chain, &rule);
         return;
     }

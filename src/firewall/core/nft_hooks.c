@@ -13,8 +13,8 @@
 #define MARK_OTHERS (~(MARK_FROM_VM | MARK_JUDGED | MARK_NOT_FOR_VM))
 
 /* No frame has all three bits before it leaves: it is either from the VM or from outside. */
-G_STATIC_ASSERT(FW_NFT_MARK_PASSED == ~MARK_OTHERS);
-G_STATIC_ASSERT((FLOW_PROBE_MARK & ~MARK_OTHERS) == 0);
+static_assert(FW_NFT_MARK_PASSED == ~MARK_OTHERS);
+static_assert((FLOW_PROBE_MARK & ~MARK_OTHERS) == 0);
 
 #define VERDICT_MAP "type ifname : verdict;"
 #define IS_SYN "tcp flags & 0x17 == 0x2"

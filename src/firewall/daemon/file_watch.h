@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /* Notices changes of a file of this host on which built-in rules depend. It polls: such a file can
  * be a link into a directory that another program recreates, where inotify misses changes. */

@@ -87,7 +87,7 @@ fork_child(FwTransaction *child, GError **error)
     return true;
 }
 
-G_GNUC_NORETURN static void
+[[noreturn]] static void
 run_and_exit(const FwTransaction *child, const char *commands, bool dry)
 {
     char message[ERROR_BYTES];

@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 #include <glib.h>
 
 /* The file nodes/NODE/config: the description in '#' lines, and options as "KEY: VALUE" lines.

@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 
 /*
  * The name of a backup's dirty bitmap, "b-DRIVE-TREE-STORAGE", states what the bitmap means: the

@@ -13,7 +13,7 @@
 #define TITLE "migration-drain"
 #define REASON "the relay process has died"
 
-G_STATIC_ASSERT(sizeof TITLE == sizeof CHANNELS_COMMAND);
+static_assert(sizeof TITLE == sizeof CHANNELS_COMMAND);
 
 enum { STACK_BYTES = 256 * 1024, DISCARD_BYTES = 64 * 1024 };
 

@@ -1,6 +1,5 @@
 #pragma once
 #include <gio/gio.h>
-#include <stdbool.h>
 
 /* Limits this thread's requests to the target once the VM belongs there. HA recovers the VM only
  * after the source's task has exited, so that task must not wait for a target that has failed. */

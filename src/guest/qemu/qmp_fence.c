@@ -61,7 +61,7 @@ connect_to(int fd, uint32_t vmid, const char *kind)
     g_autofree char *path = qmp_socket_path(vmid, kind);
 
     g_strlcpy(address.sun_path, path, sizeof address.sun_path);
-    return connect(fd, (struct sockaddr *)&address, sizeof address) == 0;
+    return fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof address) == 0;
 }
 
 QmpFence *

@@ -11,7 +11,7 @@ enum { WAIT_MS = 200, PRIORITY = 1 };
 
 /* Runs between fork and exec. Leaves the device as descriptor 0 and the lock as descriptor 1.
  * @ready: closed when the lock is held */
-static G_NORETURN void
+[[noreturn]] static void
 hold(int device, int lock_file, int ready)
 {
     /* With a name of its own, it survives a `kill $(pidof quorate-watchdogd)`. */

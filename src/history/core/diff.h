@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 #include <glib.h>
 
 /** history_lines: (transfer full) (element-type utf8): the lines of @text, each with its newline */

@@ -32,7 +32,7 @@ char *qemu_hash_password(const char *password, const char *ostype);
 char *qemu_new_mac(Ops *ops); /* (transfer full): by `mac_prefix` of datacenter.cfg */
 
 /** qemu_claim_disks: GuestCall's claim: what was replicated to this node is the guest's now. */
-bool qemu_claim_disks(const GuestCall *ops, GError **error);
+bool qemu_claim_disks(const GuestCall *call, GError **error);
 
 /** ops_guest_call: fills @guest for guest/power/lifecycle.h, logging through @ops. */
 bool ops_guest_call(Ops *ops, uint32_t vmid, GuestCall *guest, GError **error);

@@ -56,5 +56,5 @@ bool vm_restore_keeps(const VmRestorePlan *plan, const char *key);
  *  old ones. A failure rolls back, unless it is Q_ERROR_UNKNOWN. Must run in a task. */
 bool vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error);
 
-/** vm_restore_verify: makes the checks of a restore that concern the archive alone. */
-bool vm_restore_verify(Ops *ops, const char *archive, int64_t kib_s, GError **error);
+/** vm_restore_verify: makes the checks of a restore that concern the archive @name alone. */
+bool vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error);

@@ -228,9 +228,10 @@ sharing(Fast *fast, const guint *at, guint guest, guint host)
 static void
 check_preferences(Fast *fast)
 {
-    g_autofree guint *at = g_new0(guint, fast->result->guests);
+    guint guests = fast->result->guests;
+    g_autofree guint *at = g_new0(guint, guests);
 
-    for (guint i = 0; i < fast->result->guests; i++) {
+    for (guint i = 0; i < guests; i++) {
         const HaService *service = service_of(fast, i);
 
         if (service == NULL || service->state != HA_STATE_STARTED)
@@ -238,7 +239,7 @@ check_preferences(Fast *fast)
         while (!g_str_equal(fast->hosts[at[i]]->name, service->node))
             at[i]++;
     }
-    for (guint i = 0; i < fast->result->guests; i++) {
+    for (guint i = 0; i < guests; i++) {
         for (guint host = 0; host < fast->count; host++) {
             const HaService *service = service_of(fast, i);
             const HaFlaps *flaps =

@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 #include <glib.h>
 
 /* One line of /proc/self/mountinfo. */

@@ -1,6 +1,5 @@
 #pragma once
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How to undo the streams that an interrupted run has received into a zvol, without destroying the

@@ -255,7 +255,7 @@ main(int argc, char **argv)
     if (argc != 2 || inet_pton(AF_INET, argv[1], &address.sin_addr) != 1) {
         errx(2, "usage: agent ADDRESS");
     }
-    if (bind(listener, (struct sockaddr *)&address, sizeof address) < 0
+    if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof address) < 0
         || listen(listener, SOMAXCONN) < 0) {
         err(1, "cannot listen on %s", argv[1]);
     }

@@ -1,7 +1,6 @@
 #include <glib/gstdio.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -17,7 +16,7 @@ typedef struct {
     pid_t pid;
 } Watched;
 
-static void G_GNUC_NORETURN
+[[noreturn]] static void
 run_watched(const Watched *watched)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);

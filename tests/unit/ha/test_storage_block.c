@@ -98,6 +98,7 @@ make_network(void)
     struct sockaddr_ll device = { .sll_family = AF_PACKET,
                                   .sll_protocol = htons(ETH_P_ALL),
                                   .sll_ifindex = (int)if_nametoindex("in") };
+    g_assert_cmpint(observer, >=, 0);
     g_assert_cmpint(bind(observer, (struct sockaddr *)&device, sizeof device), ==, 0);
     setsockopt(observer, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
     return true;

@@ -74,6 +74,7 @@ start(uint32_t vmid)
     socklen_t length = sizeof address;
     int server = socket(AF_INET, SOCK_STREAM, 0), small = 4096, pair[2];
 
+    g_assert_cmpint(server, >=, 0);
     setsockopt(server, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
     g_assert_cmpint(bind(server, (struct sockaddr *)&address, length), ==, 0);
     g_assert_cmpint(listen(server, 1), ==, 0);
@@ -233,6 +234,7 @@ test_arp(void)
                   && run("ip addr add 192.0.2.1/24 dev out", NULL)
                   && run("ip ntable change name arp_cache dev out retrans 60000", NULL));
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
+    g_assert_cmpint(fd, >=, 0);
     g_assert_cmpint(sendto(fd, "w", 1, 0, (struct sockaddr *)&address, sizeof address), ==, 1);
     g_assert_true(waits_for_arp());
     block(VMID);

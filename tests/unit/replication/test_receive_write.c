@@ -138,6 +138,7 @@ test_device_is_claimed(void)
                              "ln -s $(findmnt -no SOURCE /run/replica) /run/device"),
                     ==, 0);
     int fd = open("/run/device", O_RDONLY | O_CLOEXEC);
+    g_assert_cmpint(fd, >=, 0);
     g_assert_cmpint(place_sh("umount /run/replica"), ==, 0);
     disk_open(&disk, "/run/device", "raw", 16 * MIB);
     g_assert_cmpint(fstat(fd, &disk.volume.noted), ==, 0);

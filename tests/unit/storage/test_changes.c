@@ -90,6 +90,7 @@ static void
 change_at_random(const Disk *disk)
 {
     int fd = open(disk->path, O_RDWR | O_CLOEXEC);
+    g_assert_cmpint(fd, >=, 0);
     int size = (int)lseek(fd, 0, SEEK_END), unit = g_rand_boolean(disk->dice) ? 512 : 64 * KIB;
     int offset = g_rand_int_range(disk->dice, 0, size / unit) * unit;
     int length = g_rand_int_range(disk->dice, 1, 40) * unit;

@@ -30,6 +30,7 @@ put(const char *volid, const char *text)
     g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
 
+    g_assert_cmpint(fd, >=, 0);
     g_assert_cmpint(pwrite(fd, text, strlen(text) + 1, 0), ==, strlen(text) + 1);
     g_assert_true(fsync(fd) == 0 && close(fd) == 0);
 }

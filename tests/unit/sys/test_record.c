@@ -29,7 +29,7 @@ static const Case cases[] = {
     { Q_RECORD_PRESENCE,     "presence.json",                "{}",                   false },
 };
 /* clang-format on */
-G_STATIC_ASSERT(G_N_ELEMENTS(cases) == Q_RECORD_KINDS);
+static_assert(G_N_ELEMENTS(cases) == Q_RECORD_KINDS);
 
 static char *root;
 

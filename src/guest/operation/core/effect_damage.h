@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /** effects_are_damaged: whether effects_parse() skips a line of @text. In /run that is normal after
  *  a kill, but a journal in /etc/pve is written atomically. */

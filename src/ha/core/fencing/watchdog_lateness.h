@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /* How long after its timeout a watchdog device may fire: g of safety.md S31. */
 

@@ -65,7 +65,7 @@ loss_check(const char *text, GError **error)
                           "'%s' is not a number of seconds, 'auto' or 'unlimited'", text);
 }
 
-G_STATIC_ASSERT(HA_LOSS_AUTO == 0); /* the value of an option that is not set */
+static_assert(HA_LOSS_AUTO == 0); /* the value of an option that is not set */
 static const QFieldType loss_type = { Q_VALUE_TEXT, sizeof(int64_t), loss_parse,
                                       loss_put,     loss_get,        loss_check };
 

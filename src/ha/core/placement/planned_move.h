@@ -1,5 +1,4 @@
 #pragma once
-#include <stdbool.h>
 
 /*
  * Whether a planned move may begin now. That is any migration of a running VM that Quorate decides

@@ -4,7 +4,7 @@
 
 static const char *const phase_words[] = { "",       "stage",  "switch", "trust",
                                            "revoke", "finish", "done",   NULL };
-G_STATIC_ASSERT(G_N_ELEMENTS(phase_words) == ROTATION_UNKNOWN + 1);
+static_assert(G_N_ELEMENTS(phase_words) == ROTATION_UNKNOWN + 1);
 
 /* clang-format off */
 static const QJsonField fields[] = {

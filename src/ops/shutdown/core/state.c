@@ -13,9 +13,9 @@ typedef struct {
 static const char *const vm_words[] = { "waiting", "starting", "up", "failed", "skipped", "running", "stopping", "stopped", NULL };
 static const char *const phase_words[] = { "", "preparing", "stopping", "replicating", "ready", "off", "starting", "done", NULL };
 static const char *const record_words[] = { "", "stopping", "starting", "done", NULL };
-G_STATIC_ASSERT(G_N_ELEMENTS(vm_words) == SHUTDOWN_VM_UNKNOWN + 1);
-G_STATIC_ASSERT(G_N_ELEMENTS(phase_words) == SHUTDOWN_UNKNOWN_PHASE + 1);
-G_STATIC_ASSERT(G_N_ELEMENTS(record_words) == SHUTDOWN_RECORD_UNKNOWN + 1);
+static_assert(G_N_ELEMENTS(vm_words) == SHUTDOWN_VM_UNKNOWN + 1);
+static_assert(G_N_ELEMENTS(phase_words) == SHUTDOWN_UNKNOWN_PHASE + 1);
+static_assert(G_N_ELEMENTS(record_words) == SHUTDOWN_RECORD_UNKNOWN + 1);
 
 enum { VM_FIELDS_OF_ONE_BOOT = 8 }; /* the first rows */
 static const QJsonField vm_fields[] = {

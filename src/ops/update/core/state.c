@@ -14,8 +14,8 @@ typedef struct {
 static const char *const status_words[] = { "", "running", "done", "failed", "cancelled", NULL };
 static const char *const step_words[] = { "",       "wait",   "empty",  "command",
                                           "reboot", "health", "return", NULL };
-G_STATIC_ASSERT(G_N_ELEMENTS(status_words) == UPDATE_UNKNOWN + 1);
-G_STATIC_ASSERT(G_N_ELEMENTS(step_words) == UPDATE_STEP_UNKNOWN + 1);
+static_assert(G_N_ELEMENTS(status_words) == UPDATE_UNKNOWN + 1);
+static_assert(G_N_ELEMENTS(step_words) == UPDATE_STEP_UNKNOWN + 1);
 
 /* clang-format off */
 static const QJsonField state_fields[] = {

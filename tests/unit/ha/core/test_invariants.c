@@ -9,7 +9,7 @@
 /* Sets @place to @value, expects @check to return a text with @words, and restores it. */
 #define ASSERT_FINDS(check, place, value, words)                                                   \
     do {                                                                                           \
-        __typeof__(place) saved = (place);                                                         \
+        typeof(place) saved = (place);                                                             \
         g_assert_cmpstr((check), ==, NULL);                                                        \
         (place) = (value);                                                                         \
         assert_contains((check), (words));                                                         \

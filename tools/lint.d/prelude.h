@@ -1,7 +1,13 @@
-/* clang-tidy reads this before each file. GLib defines five cleanup functions for each of its
- * types, and checking their bodies again for every file is slow. Here they are
- * only declared; the compiler still checks the bodies. */
+/* clang-tidy reads this before each file. */
 #pragma once
+
+/* The analyzer does not know C23's builtin for va_start(), and would report every va_list. */
+#include <stdarg.h>
+#undef va_start
+#define va_start(list, ...) __builtin_va_start(list, 0)
+
+/* GLib defines five cleanup functions for each of its types, and checking their bodies again for
+ * every file is slow. Here they are only declared; the compiler still checks the bodies. */
 #if __has_include(<glib/gmacros.h>)
 #define GLIB_COMPILATION
 #include <glib/gmacros.h>
