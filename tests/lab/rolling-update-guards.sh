@@ -145,6 +145,16 @@ case_bridge() {
     is "$(update --nodes node1 --allow-shutdown 1 --command 'ip link delete vmbr7')" "*the update is done*" "an update may remove a bridge that a hook script creates"
     guest_runs_on 107 node1; ok "and the VM runs again"
     on node1 sh -c 'qm stop 107 && qm destroy 107' > /dev/null
+
+    for node in $(lab_nodes); do on "$node" ip link add vmbr8 up type bridge; done
+    on node1 sh -c 'printf "#!/bin/sh\n" > $0; chmod +x $0' /mnt/shared/snippets/idle
+    guest_create_idle node1 108 --net0 virtio,bridge=vmbr8 --hookscript shared:snippets/idle --startup down=1 --start 1 > /dev/null
+    soon 60 "*VM 108 (guest108): migrate to*" "a VM with a hook script can migrate" update --nodes node1 --dry-run 1
+    is "$(update --nodes node3 --allow-shutdown 1 --health-timeout 5 --command 'ip link delete vmbr8')" \
+        "*node3: the update has stopped*VM 108 can no longer run on node3*vmbr8*--accept 1*" "a lost bridge that its hook does not create stops the update"
+    guest_runs_on 108 node1; ok "and the VM keeps running"
+    is "$(run rolling-update-resume --accept 1)" "*the update is done*" "the loss can be accepted"
+    on node1 sh -c 'qm stop 108 && qm destroy 108' > /dev/null
 }
 
 for name in ${cases:-command backup sync restart again accept bridge damage hooks late}; do "case_$name"; done

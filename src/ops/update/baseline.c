@@ -55,10 +55,25 @@ read_findings(Ops *ops, GError **error)
 
 /* ------------------------------------------------------------------ VMs that can run here */
 
+static bool
+may_all_come_from_hook(const GPtrArray *obstacles)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (guest_obstacle_blocks(obstacle) && obstacle->hook_resource == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The doctor reports a VM only when no node is left for it, and one update takes away one node.
- * @states: (nullable): of the storages of @node. Returns: (transfer full) (nullable) */
+ * @states: (nullable): of the storages of @node.
+ * @before_hooks: the VMs have yet to start, and their hook scripts may create what is missing.
+ * Returns: (transfer full) (nullable) */
 static char *
-find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states)
+find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states, bool before_hooks)
 {
     g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
     g_autoptr(GPtrArray) storages = guest_needs_storages(needs, false);
@@ -72,18 +87,19 @@ find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states)
             return g_strdup_printf("storage '%s' is not active", id);
         }
     }
-    /* A reboot removes what a hook script has created. */
-    for (guint i = obstacles->len; i-- > 0;) {
-        if (((const GuestObstacle *)obstacles->pdata[i])->hook_resource != NULL) {
-            g_ptr_array_remove_index(obstacles, i);
-        }
+    g_autofree char *text = guest_obstacles_text(obstacles, true);
+    if (text == NULL || !may_all_come_from_hook(obstacles)) {
+        return g_steal_pointer(&text);
     }
-    return guest_obstacles_text(obstacles, true);
+    return before_hooks ? NULL
+                        : g_strdup_printf("%s. If the VM's hook script creates that, resume the "
+                                          "update with '--accept 1' once it has stopped",
+                                          text);
 }
 
 static bool
-add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, GHashTable *obstacles,
-              GError **error)
+add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, bool before_hooks,
+              GHashTable *obstacles, GError **error)
 {
     g_autoptr(GArray) vmids = guest_list(cfs, home, error);
     g_autoptr(JsonObject) states = storage_states_read(cfs, node->name);
@@ -95,7 +111,7 @@ add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, GHashTabl
 
         if (file != NULL) {
             g_hash_table_insert(obstacles, GUINT_TO_POINTER(file->vmid),
-                                find_obstacle(file, node, states));
+                                find_obstacle(file, node, states, before_hooks));
         } else if (!g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
             return q_propagate_error(error, &cause);
         }
@@ -105,7 +121,7 @@ add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, GHashTabl
 
 /* Returns: (transfer full): for each VM ID, why the VM cannot run on this node, or NULL */
 static GHashTable *
-read_obstacles(Ops *ops, GError **error)
+read_obstacles(Ops *ops, bool before_hooks, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(ops->cfs, error);
 
@@ -129,7 +145,7 @@ read_obstacles(Ops *ops, GError **error)
     for (guint i = 0; i < nodes->len; i++) {
         const GuestNode *home = nodes->pdata[i];
 
-        if (!add_obstacles(ops->cfs, home->name, own, obstacles, error)) {
+        if (!add_obstacles(ops->cfs, home->name, own, before_hooks, obstacles, error)) {
             return NULL;
         }
     }
@@ -145,9 +161,9 @@ add_if_fit(gpointer vmid, gpointer obstacle, gpointer vms)
 }
 
 static bool
-check_vms(Ops *ops, JsonArray *vms, GError **error)
+check_vms(Ops *ops, JsonArray *vms, bool before_hooks, GError **error)
 {
-    g_autoptr(GHashTable) obstacles = read_obstacles(ops, error);
+    g_autoptr(GHashTable) obstacles = read_obstacles(ops, before_hooks, error);
 
     for (guint i = 0; obstacles != NULL && vms != NULL && i < json_array_get_length(vms); i++) {
         guint vmid = (guint)q_json_int_at(vms, i);
@@ -167,7 +183,7 @@ JsonObject *
 update_baseline_record(Ops *ops, GError **error)
 {
     g_autoptr(JsonArray) findings = read_findings(ops, error);
-    g_autoptr(GHashTable) obstacles = findings != NULL ? read_obstacles(ops, error) : NULL;
+    g_autoptr(GHashTable) obstacles = findings != NULL ? read_obstacles(ops, false, error) : NULL;
 
     if (obstacles == NULL) {
         return NULL;
@@ -197,5 +213,5 @@ update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance, GErro
     if (found != NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "new findings of pvecm doctor: %s", found);
     }
-    return baseline == NULL || check_vms(ops, q_json_array(baseline, "vms"), error);
+    return baseline == NULL || check_vms(ops, q_json_array(baseline, "vms"), in_maintenance, error);
 }

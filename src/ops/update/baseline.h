@@ -11,7 +11,8 @@ JsonObject *update_baseline_record(Ops *ops, GError **error);
 /**
  * update_baseline_check:
  * @baseline: (nullable): of update_baseline_record()
- * @in_maintenance: as for update_findings_new()
+ * @in_maintenance: as for update_findings_new(). The node's VMs have not started yet, so what
+ *   their hook scripts may create need not exist
  *
  * Errors: what has become worse, or why that is not known
  */
