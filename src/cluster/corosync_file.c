@@ -60,6 +60,14 @@ corosync_file_is_committed(const char *text)
 }
 
 bool
+corosync_file_has_committed_members(const char *text)
+{
+    g_autofree char *copy = q_file_read_or_empty(COPY_FILE);
+
+    return corosync_text_same_members(text, copy);
+}
+
+bool
 corosync_file_check_not_replaced(GError **error)
 {
     return access(COROSYNC_KEY_FILE, F_OK) == 0 || access(COROSYNC_REPLACED_KEY_FILE, F_OK) != 0

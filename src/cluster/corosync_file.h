@@ -13,6 +13,9 @@ bool corosync_file_install(const char *path, const char *text, GError **error);
 /** corosync_file_is_committed: whether @text (nullable) is the last one that was installed */
 bool corosync_file_is_committed(const char *text);
 
+/** corosync_file_has_committed_members: whether @text has the nodes and addresses of that one */
+bool corosync_file_has_committed_members(const char *text);
+
 #define HOST_IS_REPLACED "Another host has replaced this one, so Corosync stays stopped here"
 #define HOST_IS_REPLACED_REMEDY                                                                    \
     "Reinstall this host, or join it again with 'pvecm add --replace 1 --force 1'"

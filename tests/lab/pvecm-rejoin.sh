@@ -55,6 +55,10 @@ on node3 sh -c 'sed -i "s/config_version: .*/config_version: 801/" /etc/corosync
 soon 60 "*has given node 'node3' a higher*" "without quorum, the doctor of that node reports the edit" on node3 pvecm doctor
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 120 on node1 touch /etc/pve/from-node1; ok "and the quorum returns by itself"
 lab power on node2 && within 120 lab_is_whole
+on node3 sh -c 'sed -i "s/config_version: .*/config_version: 802/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null &&
+    within 60 on node1 pvecm delnode node9 > /dev/null 2>&1 && on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf &&
+    within 60 runs_newest node3
+ok "an edit is undone although the cluster has removed a node since"
 version=$(($(running node1 totem.config_version) + 1))
 on node3 sed -i "s/config_version: .*/config_version: $version/; s/token: .*/token: 1650/" /etc/corosync/corosync.conf &&
     change_conf '' && within 60 runs_newest node3

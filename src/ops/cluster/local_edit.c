@@ -46,6 +46,14 @@ works_on_another_node(const char *text, const char *node)
     return false;
 }
 
+/* An edit of the nodes or their addresses may be a repair. A difference that comes from a later
+ * change of the cluster's file is none. */
+static bool
+may_be_repair(const char *edit, const char *text)
+{
+    return !corosync_text_same_members(edit, text) && !corosync_file_has_committed_members(edit);
+}
+
 /* Returns: (transfer full) (nullable): the cluster's file, if it is to replace the host's */
 static char *
 find_replacement(CfsClient *cfs, const char *node)
@@ -55,7 +63,7 @@ find_replacement(CfsClient *cfs, const char *node)
 
     return text != NULL && corosync_text_version(present) > corosync_text_version(text)
                    && !corosync_file_is_committed(present) && !is_recent(COROSYNC_CONF_FILE)
-                   && corosync_text_same_members(present, text) && works_on_another_node(text, node)
+                   && !may_be_repair(present, text) && works_on_another_node(text, node)
                ? g_steal_pointer(&text)
                : NULL;
 }
