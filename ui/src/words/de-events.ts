@@ -50,7 +50,8 @@ export const deEvents: Sayings = {
     'no node can take %s: %t': 'kein Knoten kann %1 übernehmen: %2',
     'no node can take %s': 'kein Knoten kann %1 übernehmen',
     '%s moves to %s on request': '%1 wechselt auf Anforderung nach %2',
-    '%s moves to %s because of a rule, maintenance or a shutdown': '%1 wechselt wegen einer Regel, Wartung oder Abschaltung nach %2',
+    '%s moves to %s because of a rule, maintenance, a shutdown or a failed start':
+        '%1 wechselt wegen einer Regel, Wartung, Abschaltung oder eines fehlgeschlagenen Starts nach %2',
     'the migration of %s failed': 'die Migration von %1 ist fehlgeschlagen',
     '%s did not start on %s: another node is tried': '%1 startete nicht auf %2: Ein anderer Knoten wird versucht',
     '%s did not start on any node': '%1 startete auf keinem Knoten',

@@ -55,7 +55,7 @@ static const struct { const char *event, *when, *text; } sentences[] = {
     { "no-recovery-node", "", "no node can take {sid}: {reason}" },
     { "no-recovery-node", "", "no node can take {sid}" },
     { "move-decided", "cause=command", "{sid} moves to {to} on request" },
-    { "move-decided", "cause=policy", "{sid} moves to {to} because of a rule, maintenance or a shutdown" },
+    { "move-decided", "cause=policy", "{sid} moves to {to} because of a rule, maintenance, a shutdown or a failed start" },
     { "move-failed", "", "the migration of {sid} failed" },
     { "start-failed-relocating", "", "{sid} did not start on {node}: another node is tried" },
     { "start-policy-exhausted", "", "{sid} did not start on any node" },
