@@ -36,11 +36,11 @@ put_param(GString *out, const ApiParam *param)
     g_autofree char *type = cell(raw_type);
     g_autofree char *doc = cell(param->doc != NULL ? param->doc : "");
     bool optional = param->optional || param->def != NULL || param->kind == API_FAMILY;
+    const char *def = param->def != NULL ? param->def : "";
+    const char *quote = *def != '\0' ? "`" : "";
 
     g_string_append_printf(out, "| `%s%s`%s | %s | %s%s%s | %s |\n", name, family ? "[n]" : "",
-                           optional ? "" : " (needed)", type, param->def != NULL ? "`" : "",
-                           param->def != NULL ? param->def : "", param->def != NULL ? "`" : "",
-                           doc);
+                           optional ? "" : " (needed)", type, quote, def, quote, doc);
 }
 
 static void
