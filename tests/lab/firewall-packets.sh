@@ -45,7 +45,7 @@ for round in $(seq "$rounds"); do
 done
 lab_result $flowing "allowed packets reach the VM after each start and migration"
 is "$said" "*on tcp:*:600[0-5][0-9] *" "the migration uses a port from 60000 to 60050"
-soon 30 "" "the source's conntrack entries are removed" on "$there" sh -c 'conntrack -L 2> /dev/null | grep dport=443'
+soon 30 "" "the source's conntrack entries are removed" on "$there" sh -c 'conntrack -L 2> /dev/null | grep -w dport=443'
 [ "$here" = node2 ] || on node1 qm migrate 100 node2 --online > /dev/null
 same "$(packets node2 spoof vm100)" "arp-probe arp tagged plain" "forged addresses and VLAN tags do not get past the rules"
 on node2 nft flush ruleset && enforced node2 && stream_arrives node2; ok "packets pass again after a flush"
