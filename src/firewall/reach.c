@@ -443,6 +443,29 @@ fw_reach_blocked(FwReach *reach)
 }
 
 char *
+fw_reach_obstacle(CfsClient *cfs, const Flow *flow)
+{
+    g_autoptr(FwInputs) inputs = fw_load(cfs, NULL);
+    g_autoptr(FwReach) reach =
+        inputs != NULL ? fw_reach_new(inputs, cfs, inputs->node, NULL) : NULL;
+
+    if (reach == NULL) {
+        return NULL;
+    }
+    fw_reach_add(reach, flow);
+    g_autoptr(GPtrArray) all = fw_reach_blocked(reach);
+    for (guint i = 0; i < all->len; i++) {
+        const FwBlockedFlow *blocked = all->pdata[i];
+
+        if (blocked->kind == flow->kind && g_str_equal(blocked->what, flow->what)) {
+            return g_strdup_printf("A new connection %s is stopped by the firewall's %s. %s",
+                                   blocked->connection, blocked->origin, blocked->remedy);
+        }
+    }
+    return NULL;
+}
+
+char *
 fw_reach_probe_obstacle(const FwInputs *inputs, const FwRuleset *ruleset, uint32_t vmid,
                         const QIp *address, uint16_t port)
 {

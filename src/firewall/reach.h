@@ -39,6 +39,10 @@ void fw_reach_include_vms(FwReach *reach);
  *  Returns: (transfer full) (element-type FwBlockedFlow): sorted by kind */
 GPtrArray *fw_reach_blocked(FwReach *reach);
 
+/** fw_reach_obstacle: for a @flow that the configuration does not require yet.
+ *  Returns: (transfer full) (nullable): what in this node's firewall blocks it, and the remedy */
+char *fw_reach_obstacle(CfsClient *cfs, const Flow *flow);
+
 /** fw_reach_probe_obstacle: Returns: (transfer full) (nullable): why @ruleset, of this node, keeps
  *  the probe of VM @vmid from @address and @port */
 char *fw_reach_probe_obstacle(const FwInputs *inputs, const FwRuleset *ruleset, uint32_t vmid,

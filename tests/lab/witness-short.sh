@@ -15,6 +15,11 @@ ok "a cluster of two" || exit
 token=$(on node3 sh -c "$witnessd setup 10.77.0.3")
 on node3 sh -c "setsid $witnessd > /var/log/quorate/witness.log 2>&1 &"
 within 30 lab_says '*LISTEN*' on node3 ss -Hltn 'sport = 5407'
+on node1 pvesh set /cluster/firewall/options --enable 1 --policy_out REJECT --confirm 1 &&
+    within 30 lab_says '*policy_out*' on node1 nft list ruleset
+refusal=$(on node1 pvecm qdevice setup "$token" 2>&1)
+is "$refusal" "*TCP port 5407 of 10.77.0.3*policy_out*Run: *" "the set-up names the firewall's policy that blocks the witness" || exit
+on node1 sh -c "${refusal##*Run: }" && within 30 lab_says '*dport 5407*' on node1 nft list ruleset; ok "and a rule that accepts it"
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*the witness decides even splits from now on*" "the witness is set up"
 soon 30 "*witness 10.77.0.3: in force, reachable*" "the other node reaches it" on node2 pvecm status
 

@@ -1,10 +1,12 @@
 #include "ops/cluster/witness.h"
+#include <netinet/in.h>
 #include <string.h>
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/pki.h"
 #include "cluster/pki_verify.h"
+#include "firewall/reach.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/wait.h"
@@ -214,6 +216,26 @@ make_identities(const char *address, char **ca, char **cert, char **key, char **
     return true;
 }
 
+/* The built-in rules accept the witness only once it is configured. */
+static bool
+fail_enrolment(CfsClient *cfs, const char *address, GError **cause, GError **error)
+{
+    g_autoptr(GNetworkAddress) witness =
+        G_NETWORK_ADDRESS(g_network_address_parse(address, WITNESS_PORT, NULL));
+
+    if (witness == NULL) {
+        return q_propagate_error(error, cause);
+    }
+    const Flow flow = { FLOW_CLIENT, "the new witness", .protocol = IPPROTO_TCP,
+                        .host = g_network_address_get_hostname(witness),
+                        .port = g_network_address_get_port(witness) };
+    g_autofree char *obstacle = fw_reach_obstacle(cfs, &flow);
+
+    return obstacle == NULL ? q_propagate_error(error, cause)
+                            : q_wrap_error(error, *cause, Q_ERROR_UNREACHABLE, "%s. %s",
+                                           (*cause)->message, obstacle);
+}
+
 /* @conf, @identity: (out): what the tree shall say */
 static bool
 enrol(CfsClient *cfs, const JoinToken *token, WitnessConf *conf, char **identity, GError **error)
@@ -237,9 +259,12 @@ enrol(CfsClient *cfs, const JoinToken *token, WitnessConf *conf, char **identity
     json_object_set_string_member(question, "ca", ca);
     json_object_set_string_member(question, "cert", cert);
     json_object_set_string_member(question, "key", key);
-    g_autoptr(JsonObject) answer =
-        conf->fingerprint != NULL ? witness_call(&peer, question, CALL_S, error) : NULL;
-    return answer != NULL;
+    if (conf->fingerprint == NULL) {
+        return false;
+    }
+    g_autoptr(GError) why = NULL;
+    g_autoptr(JsonObject) answer = witness_call(&peer, question, CALL_S, &why);
+    return answer != NULL || fail_enrolment(cfs, token->host, &why, error);
 }
 
 bool
