@@ -157,5 +157,34 @@ case_bridge() {
     on node1 sh -c 'qm stop 108 && qm destroy 108' > /dev/null
 }
 
-for name in ${cases:-command backup sync restart again accept bridge damage hooks late}; do "case_$name"; done
+case_return() {
+    local vmid node
+    on node1 sh -c 'mkdir -p /mnt/shared/snippets; printf "#!/bin/sh\n" > $0; chmod +x $0' /mnt/shared/snippets/idle
+    for vmid in 109 110 111; do
+        on node3 ip link add "vmbr$vmid" up type bridge
+        guest_create_idle node3 $vmid --net0 "virtio,bridge=vmbr$vmid" --hookscript shared:snippets/idle --startup "order=$vmid,down=1" --start 1 > /dev/null
+    done
+    for node in $(lab_nodes); do on "$node" ip link add vmbr112 up type bridge; done
+    guest_create_idle node3 112 --net0 virtio,bridge=vmbr112 --hookscript shared:snippets/idle --start 1 > /dev/null
+    guest_create_idle node3 113 --start 1 > /dev/null
+    soon 60 "*VM 112 (guest112): migrate to*" "some VMs can migrate" update --nodes node3 --allow-shutdown 1 --dry-run 1
+    is "$(update --nodes node3 --allow-shutdown 1 --command 'ip link delete vmbr110; ip link delete vmbr112')" \
+        "*VM 112*'--accept 1'*the update has stopped: cannot start VM 110*" "an update reports each VM that cannot return"
+    guest_runs_on 109 node3 && guest_runs_on 111 node3 && guest_runs_on 113 node3; ok "the other VMs are back"
+    on node3 ip link add vmbr110 up type bridge
+    is "$(run rolling-update-resume --accept 1)" "*VM 112 stays on node[12]*the update is done*" "a VM may stay on the other node"
+    guest_runs_on 110 node3 && ! on node3 test -e /etc/pve/nodes/node3/evacuated.json; ok "the repaired VM runs, and nothing is left to return"
+    for vmid in 109 110 111 112 113; do on "$(guest_node $vmid)" sh -c "qm stop $vmid && qm destroy $vmid" > /dev/null; done
+
+    for node in $(lab_nodes); do on "$node" ip link add vmbr114 up type bridge; done
+    guest_create_idle node1 114 --net0 virtio,bridge=vmbr114 --net1 virtio,bridge=vmbr115 --hookscript shared:snippets/idle > /dev/null
+    soon 60 "*net1*vmbr115*" "a VM lacks one of its two bridges" on node1 qm migrate 114 node3 --dry-run 1
+    is "$(update --nodes node3 --health-timeout 5 --command 'ip link delete vmbr114')" \
+        "*the update has stopped*VM 114 can no longer run on node3: net0*" "the loss of the other one stops an update"
+    on node3 ip link add vmbr114 up type bridge
+    within 60 lab_says "*the update is done*" run rolling-update-resume; ok "until it is back"
+    on node1 qm destroy 114 > /dev/null
+}
+
+for name in ${cases:-command backup sync restart again accept bridge return damage hooks late}; do "case_$name"; done
 same "$(lab history --overlaps)" "" "no VM ran twice"

@@ -61,3 +61,12 @@ guest_runs_on 100 node2 && guest_runs_on 101 node3; ok "both VMs are back"
 same "$(starts)" 2 "neither was restarted"
 isnt "$(on node1 ha-manager status)" "*maintenance*" "no node is left in maintenance"
 same "$(lab history --overlaps)" "" "no VM ran twice"
+
+# --- a lost bridge ----------------------------------------------------------------------------------
+on node1 ip link add vmbr8 up type bridge && on node3 ip link add vmbr8 up type bridge && on node3 qm stop 101 > /dev/null &&
+    on node1 sh -c 'mkdir -p /mnt/shared/snippets && cp /bin/true /mnt/shared/snippets/idle' &&
+    guest_create_idle node1 103 --net0 virtio,bridge=vmbr8 --hookscript shared:snippets/idle > /dev/null && caught_up node3
+ok "a VM has a hook script that does not create its bridge" || exit
+is "$(on node1 pvecm rolling-update --nodes node3 --health-timeout 10 --command 'ip link delete vmbr8' 2>&1)" \
+    "*node3: the update has stopped*VM 103 can no longer run on node3*vmbr8*--accept 1*" "an update that removes the bridge stops"
+is "$(on node1 pvecm rolling-update-resume --accept 1 2>&1)" "*the update is done*" "until the loss is accepted"

@@ -55,6 +55,34 @@ read_findings(Ops *ops, GError **error)
 
 /* ------------------------------------------------------------------ VMs that can run here */
 
+/* How to treat the missing resources that a VM's hook script may create. */
+typedef struct {
+    JsonObject *lacked; /* (nullable): VM ID -> set of those that were missing before the update */
+    bool is_recording;  /* fills @lacked */
+    bool before_hooks;  /* the VMs have yet to start */
+} HookRule;
+
+static void
+remove_lacked(GPtrArray *obstacles, uint32_t vmid, const HookRule *rule)
+{
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+
+    for (guint i = obstacles->len; rule->lacked != NULL && i-- > 0;) {
+        const char *resource = ((const GuestObstacle *)obstacles->pdata[i])->hook_resource;
+
+        if (resource != NULL && rule->is_recording) {
+            if (!json_object_has_member(rule->lacked, id)) {
+                json_object_set_object_member(rule->lacked, id, json_object_new());
+            }
+            json_object_set_boolean_member(q_json_object(rule->lacked, id), resource, TRUE);
+        }
+        JsonObject *lacked = q_json_object(rule->lacked, id);
+        if (resource != NULL && lacked != NULL && json_object_has_member(lacked, resource)) {
+            g_ptr_array_remove_index(obstacles, i);
+        }
+    }
+}
+
 static bool
 may_all_come_from_hook(const GPtrArray *obstacles)
 {
@@ -70,10 +98,10 @@ may_all_come_from_hook(const GPtrArray *obstacles)
 
 /* The doctor reports a VM only when no node is left for it, and one update takes away one node.
  * @states: (nullable): of the storages of @node.
- * @before_hooks: the VMs have yet to start, and their hook scripts may create what is missing.
  * Returns: (transfer full) (nullable) */
 static char *
-find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states, bool before_hooks)
+find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states,
+              const HookRule *rule)
 {
     g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
     g_autoptr(GPtrArray) storages = guest_needs_storages(needs, false);
@@ -87,18 +115,20 @@ find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states, 
             return g_strdup_printf("storage '%s' is not active", id);
         }
     }
+    remove_lacked(obstacles, file->vmid, rule);
     g_autofree char *text = guest_obstacles_text(obstacles, true);
     if (text == NULL || !may_all_come_from_hook(obstacles)) {
         return g_steal_pointer(&text);
     }
-    return before_hooks ? NULL
-                        : g_strdup_printf("%s. If the VM's hook script creates that, resume the "
-                                          "update with '--accept 1' once it has stopped",
-                                          text);
+    return rule->before_hooks
+               ? NULL
+               : g_strdup_printf("%s. If the VM's hook script creates that, resume the "
+                                 "update with '--accept 1' once it has stopped",
+                                 text);
 }
 
 static bool
-add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, bool before_hooks,
+add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, const HookRule *rule,
               GHashTable *obstacles, GError **error)
 {
     g_autoptr(GArray) vmids = guest_list(cfs, home, error);
@@ -111,7 +141,7 @@ add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, bool befo
 
         if (file != NULL) {
             g_hash_table_insert(obstacles, GUINT_TO_POINTER(file->vmid),
-                                find_obstacle(file, node, states, before_hooks));
+                                find_obstacle(file, node, states, rule));
         } else if (!g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
             return q_propagate_error(error, &cause);
         }
@@ -121,7 +151,7 @@ add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, bool befo
 
 /* Returns: (transfer full): for each VM ID, why the VM cannot run on this node, or NULL */
 static GHashTable *
-read_obstacles(Ops *ops, bool before_hooks, GError **error)
+read_obstacles(Ops *ops, const HookRule *rule, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(ops->cfs, error);
 
@@ -145,7 +175,7 @@ read_obstacles(Ops *ops, bool before_hooks, GError **error)
     for (guint i = 0; i < nodes->len; i++) {
         const GuestNode *home = nodes->pdata[i];
 
-        if (!add_obstacles(ops->cfs, home->name, own, before_hooks, obstacles, error)) {
+        if (!add_obstacles(ops->cfs, home->name, own, rule, obstacles, error)) {
             return NULL;
         }
     }
@@ -161,9 +191,9 @@ add_if_fit(gpointer vmid, gpointer obstacle, gpointer vms)
 }
 
 static bool
-check_vms(Ops *ops, JsonArray *vms, bool before_hooks, GError **error)
+check_vms(Ops *ops, JsonArray *vms, const HookRule *rule, GError **error)
 {
-    g_autoptr(GHashTable) obstacles = read_obstacles(ops, before_hooks, error);
+    g_autoptr(GHashTable) obstacles = read_obstacles(ops, rule, error);
 
     for (guint i = 0; obstacles != NULL && vms != NULL && i < json_array_get_length(vms); i++) {
         guint vmid = (guint)q_json_int_at(vms, i);
@@ -183,7 +213,9 @@ JsonObject *
 update_baseline_record(Ops *ops, GError **error)
 {
     g_autoptr(JsonArray) findings = read_findings(ops, error);
-    g_autoptr(GHashTable) obstacles = findings != NULL ? read_obstacles(ops, false, error) : NULL;
+    g_autoptr(JsonObject) lacked = json_object_new();
+    const HookRule rule = { lacked, .is_recording = true };
+    g_autoptr(GHashTable) obstacles = findings != NULL ? read_obstacles(ops, &rule, error) : NULL;
 
     if (obstacles == NULL) {
         return NULL;
@@ -194,6 +226,7 @@ update_baseline_record(Ops *ops, GError **error)
     g_hash_table_foreach(obstacles, add_if_fit, vms);
     json_object_set_object_member(baseline, "findings", update_findings_count(findings));
     json_object_set_array_member(baseline, "vms", vms);
+    json_object_set_object_member(baseline, "left-to-hooks", g_steal_pointer(&lacked));
     return baseline;
 }
 
@@ -213,5 +246,10 @@ update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance, GErro
     if (found != NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "new findings of pvecm doctor: %s", found);
     }
-    return baseline == NULL || check_vms(ops, q_json_array(baseline, "vms"), in_maintenance, error);
+    if (baseline == NULL) {
+        return true;
+    }
+    const HookRule rule = { q_json_object(baseline, "left-to-hooks"),
+                            .before_hooks = in_maintenance };
+    return check_vms(ops, q_json_array(baseline, "vms"), &rule, error);
 }

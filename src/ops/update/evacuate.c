@@ -459,6 +459,25 @@ evacuate(Ops *ops, const Evacuation *evacuation, GError **error)
 /* ------------------------------------------------------------------ returning */
 
 static bool
+migrate_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *node,
+             GError **error)
+{
+    g_autoptr(GError) why = NULL;
+
+    if (migrate(ops, evacuation, vmid, node, ops->node, &why)) {
+        return true;
+    }
+    if (evacuation->may_leave_migrated) {
+        report(evacuation, "VM %s stays on %s: %s", vmid, node, why->message);
+        return true;
+    }
+    return evacuation->how_to_leave == NULL
+               ? q_propagate_error(error, &why)
+               : q_wrap_error(error, why, why->code, "%s. To leave it on %s, %s", why->message,
+                              node, evacuation->how_to_leave);
+}
+
+static bool
 bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *target,
            GError **error)
 {
@@ -471,7 +490,7 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
     }
     const char *node = q_json_string(vm, "node", "");
     if (*target != '\0') {
-        return strcmp(node, target) != 0 || migrate(ops, evacuation, vmid, node, ops->node, error);
+        return strcmp(node, target) != 0 || migrate_back(ops, evacuation, vmid, node, error);
     }
     g_autoptr(JsonNode) status =
         update_get(ops, node, NULL, error, "/nodes/%s/qemu/%s/status/current", node, vmid);
@@ -486,16 +505,28 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
            || q_prefix_error(error, "cannot start VM %s: ", vmid);
 }
 
-/* Also removes the VM from @record and from the stored one. */
+/* Removes the VM from @record, and after a success from the stored one. A failure must not keep the
+ * other VMs away, so it is only added to @failure. */
 static bool
-return_vm(Ops *ops, const Evacuation *evacuation, JsonObject *record, uint32_t id, GError **error)
+return_vm(Ops *ops, const Evacuation *evacuation, JsonObject *record, uint32_t id, GError **failure)
 {
     g_autofree char *vmid = g_strdup_printf("%u", id);
     g_autofree char *target = g_strdup(q_json_string(record, vmid, ""));
+    g_autoptr(GError) why = NULL;
 
     json_object_remove_member(record, vmid);
     await_unlock(ops, evacuation, id);
-    return bring_back(ops, evacuation, vmid, target, error) && record_set(ops, vmid, NULL, error);
+    if (shutdown_check_not_requested(&why) && bring_back(ops, evacuation, vmid, target, &why)
+        && record_set(ops, vmid, NULL, &why)) {
+        return true;
+    }
+    if (*failure == NULL) {
+        return q_propagate_error(failure, &why);
+    }
+    if (!shutdown_is_requested()) {
+        report(evacuation, "%s", why->message);
+    }
+    return false;
 }
 
 /* A VM that does not come up must not keep the later ones down. */
@@ -519,27 +550,25 @@ await_up(Ops *ops, const Evacuation *evacuation, const ShutdownVm *vm, int64_t s
     }
 }
 
-static bool
-start_in_order(Ops *ops, const Evacuation *evacuation, JsonObject *record, GError **error)
+static void
+start_in_order(Ops *ops, const Evacuation *evacuation, const GArray *vmids, JsonObject *record,
+               GError **failure)
 {
-    g_autoptr(GArray) vmids = evacuation_stopped_vms(ops, error);
-
-    if (vmids == NULL) {
-        return false;
-    }
     g_autoptr(GPtrArray) vms = shutdown_plan_order(ops->cfs, vmids);
-    for (guint i = vms->len, awaited = vms->len - 1; i-- > 0;) {
-        const ShutdownVm *vm = vms->pdata[i];
+    g_autoptr(GPtrArray) started = g_ptr_array_new();
+
+    for (guint i = vms->len, awaited = 0; i-- > 0;) {
+        ShutdownVm *vm = vms->pdata[i];
         int64_t since_ms = q_clock_mono_ms();
 
-        while (((const ShutdownVm *)vms->pdata[awaited])->rank < vm->rank) {
-            await_up(ops, evacuation, vms->pdata[awaited--], since_ms);
+        while (awaited < started->len
+               && ((const ShutdownVm *)started->pdata[awaited])->rank < vm->rank) {
+            await_up(ops, evacuation, started->pdata[awaited++], since_ms);
         }
-        if (!return_vm(ops, evacuation, record, vm->vmid, error)) {
-            return false;
+        if (return_vm(ops, evacuation, record, vm->vmid, failure)) {
+            g_ptr_array_add(started, vm);
         }
     }
-    return true;
 }
 
 bool
@@ -548,17 +577,17 @@ evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
     g_autoptr(QFileLock) lock = lock_evacuation(ops, error);
     g_autoptr(JsonObject) record =
         lock != NULL && ops_cfs(ops, error) != NULL ? record_read(ops, error) : NULL;
+    g_autoptr(GArray) stopped = record != NULL ? evacuation_stopped_vms(ops, error) : NULL;
+    g_autoptr(GError) failure = NULL;
 
-    if (record == NULL || !set_maintenance(ops, false, error)
-        || !await_ha(ops, evacuation, NULL, error)
-        || !start_in_order(ops, evacuation, record, error)) {
+    if (stopped == NULL || !set_maintenance(ops, false, error)) {
         return false;
     }
+    await_ha(ops, evacuation, NULL, &failure);
+    start_in_order(ops, evacuation, stopped, record, &failure);
     g_autoptr(GList) vmids = json_object_get_members(record);
     for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-        if (!return_vm(ops, evacuation, record, id_of(vmid->data), error)) {
-            return false;
-        }
+        return_vm(ops, evacuation, record, id_of(vmid->data), &failure);
     }
-    return true;
+    return failure == NULL || q_propagate_error(error, &failure);
 }

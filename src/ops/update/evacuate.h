@@ -11,13 +11,16 @@ typedef struct {
     void (*progress)(const char *line, gpointer data);
     bool (*is_cancelled)(gpointer data); /* (nullable): checked between two VMs */
     gpointer data;
-    bool awaits_all_tasks; /* of the node; otherwise only while one of its VMs is locked */
+    bool awaits_all_tasks;    /* of the node; otherwise only while one of its VMs is locked */
+    bool may_leave_migrated;  /* a VM that cannot migrate back is no error */
+    const char *how_to_leave; /* (nullable): how the user sets may_leave_migrated, for messages */
 } Evacuation;
 
 /** evacuate: Returns: true if no VM runs on this node, or if it was cancelled */
 bool evacuate(Ops *ops, const Evacuation *evacuation, GError **error);
 
-/** evacuation_return: ends maintenance mode. A VM that was migrated by hand meanwhile stays. */
+/** evacuation_return: ends maintenance mode. A VM that was migrated by hand meanwhile stays.
+ *  It tries every VM. Errors: the first failure; the later ones go to @progress */
 bool evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error);
 
 /** evacuation_is_recorded: whether evacuation_return() on @node has VMs to migrate or start */

@@ -279,7 +279,12 @@ static bool
 carry_out(Task *task, const UpdateAction *action, GError **error)
 {
     Ops *ops = task->ops;
+    const UpdateNode *node = own_entry(task);
     const Evacuation evacuation = { .allow_shutdown = task->state->allow_shutdown,
+                                    .may_leave_migrated = node != NULL && node->is_accepted,
+                                    .how_to_leave = node != NULL && node->is_checked
+                                                        ? "resume the update with '--accept 1'"
+                                                        : NULL,
                                     .progress = on_progress,
                                     .is_cancelled = is_cancelled,
                                     .data = task,
