@@ -1,6 +1,7 @@
 #include "ha/jobs.h"
 #include <string.h>
 #include "guest/core/restore_lock.h"
+#include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/gate.h"
 #include "sys/log.h"
@@ -246,8 +247,10 @@ ha_jobs_abort(HaJobs *jobs, uint64_t id)
         if (running->id != id || running->upid == NULL) {
             continue;
         }
-        /* A migration may have been committed just now, and then needs its task until it ends. */
-        if (running->kind == HA_JOB_MOVE && !running->interrupted) {
+        /* A migration may have been committed just now, and then needs its task until it ends.
+         * The commit of a post-copy may be on its way. */
+        if (running->kind == HA_JOB_MOVE
+            && (!running->interrupted || guest_migrate_has_switched(ha_sid_vmid(running->sid)))) {
             g_autoptr(Upid) upid = upid_parse(running->upid, NULL);
 
             running->interrupted = true;

@@ -66,6 +66,26 @@ on node1 qm start 100 > /dev/null
 is "$(guest_read 100)" "paid 17 EUR" "started again, it has its data"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 
+# The link slows down at the switch, so the new QEMU waits for pages while it resumes the VM. Then the source shuts down.
+boot=$(guest_boot_id 100)
+on node1 sh -c "rm -f /run/migrate.log; touch /run/migrate.log
+    setsid qm migrate 100 node2 --online --postcopy 1 --bwlimit 3000 --migration_network 10.77.1.0/24 > /run/migrate.log 2>&1 < /dev/null &
+    timeout 200 sh -c 'until grep -q \"switching to post-copy\" /run/migrate.log; do sleep 0.02; done' &&
+        tc qdisc add dev eth1 root tbf rate 1mbit burst 32k latency 400ms" &&
+    within 20 on node3 test -e /etc/pve/nodes/node2/qemu-server/100.conf && on node1 pvesh create /nodes/node1/status --command shutdown
+ok "the source shuts down while memory follows slowly"
+within 200 node_is_off node1 && within 60 guest_beats 100
+same "$(guest_boot_id 100)" "$boot" "the VM keeps running"
+lab power on node1 && within 120 node_has_booted node1 && within 60 lab_is_whole && on node2 qm stop 100 &&
+    on node2 qm migrate 100 node1 > /dev/null && on node1 qm start 100 > /dev/null
+
+# The source loses power and returns. Its connection is never closed.
+move node1 node2 && lab link down node1 1 && lab power off node1 && lab power on node1
+within 200 has_no node2; ok "a VM whose memory is lost with its source does not hang ($took_ms ms)"
+lab link up node1 1
+within 120 node_has_booted node1 && within 60 on node2 qm migrate 100 node1 && on node1 qm start 100 > /dev/null
+is "$(guest_read 100)" "paid 17 EUR" "and can be started again"
+
 # Under high availability, where datacenter.cfg allows it, and over a network that stays slow to the end.
 # Not of an earlier task, which has said the same.
 task_says() { on "$1" find /var/log/pve/tasks -name '*qmigrate*' -newer /run/asked -exec cat {} + | grep -q "$2"; } # NODE PATTERN

@@ -11,7 +11,8 @@
  */
 
 #define ASK_EACH_MS 500
-#define RECOVER_MS 10000 /* for the source to come by a new stream */
+#define RECOVER_MS 10000   /* for the source to come by a new stream */
+#define LAST_DATA_MS 30000 /* for what was under way when the source ended */
 #define URGENT_MS 2000
 #define LISTEN_EACH_MS 2000 /* between questions to the source while nothing seems wrong */
 
@@ -102,10 +103,29 @@ recover(Target *target, int64_t *since_ms, GError **error)
     return true;
 }
 
+/* After a reboot of the source, QEMU keeps waiting on a connection that nobody has closed.
+ * @over_ms: (inout): since when the source has had nothing to send; 0: it has */
+static bool
+has_source_ended(Target *target, int64_t *over_ms)
+{
+    int64_t now_ms = q_clock_mono_ms();
+
+    if (now_ms - target->listened_ms <= LISTEN_EACH_MS) {
+        return false;
+    }
+    if (ask_source(target) != GUEST_SOURCE_OVER) {
+        *over_ms = 0;
+    } else if (*over_ms == 0) {
+        *over_ms = now_ms;
+    }
+    return *over_ms != 0 && now_ms - *over_ms > LAST_DATA_MS;
+}
+
 bool
 target_take_memory(Target *target, GError **error)
 {
     int64_t whole_ms = q_clock_mono_ms(); /* when the stream was last seen to flow */
+    int64_t over_ms = 0;
 
     for (;;) {
         target_look_at_qemu(target);
@@ -114,7 +134,6 @@ target_take_memory(Target *target, GError **error)
         }
         switch (target->view.qemu) {
         case MIGRATION_QEMU_COMPLETED:
-            target_tell_state(target, "running", NULL);
             return true;
         case MIGRATION_QEMU_GONE:
         case MIGRATION_QEMU_FAILED:
@@ -127,9 +146,10 @@ target_take_memory(Target *target, GError **error)
             }
             break;
         default:
+            target_try_run(target);
             whole_ms = q_clock_mono_ms();
-            if (whole_ms - target->listened_ms > LISTEN_EACH_MS) {
-                ask_source(target);
+            if (has_source_ended(target, &over_ms)) {
+                return lose_memory(target, error);
             }
             target_wait_a_little(target);
         }

@@ -6,6 +6,7 @@
 #include "guest/power/lifecycle.h"
 #include "guest/migrate/pace.h"
 #include "storage/storage.h"
+#include "sys/wait.h"
 
 /*
  * Live migration, acting (safety.md S46 to S49; what is decided: guest/core/migration.h). Each side
@@ -172,3 +173,10 @@ GPtrArray *guest_migrate_obstacles_here(CfsClient *cfs, const GuestFile *file, c
  * that was committed is let run, everything else of it is killed by guest_reconcile().
  */
 bool guest_migrate_settle(CfsClient *cfs, bool *moving, GError **error);
+
+/** guest_migrate_has_switched: whether the running migration from this node has begun post-copy */
+bool guest_migrate_has_switched(uint32_t vmid);
+
+/** guest_migrate_await_rest: waits while this node's QEMU holds memory of a VM that a post-copy
+ *  migration has handed over. Killing that QEMU would crash the VM. @call->cfs: (nullable) */
+void guest_migrate_await_rest(const GuestCall *call, QWait *wait);

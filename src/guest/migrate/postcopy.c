@@ -3,6 +3,7 @@
 #include "guest/migrate/source_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/wait.h"
 
 /*
  * Post-copy (S50), where the guest comes from: it writes faster than the link carries, and may go
@@ -133,4 +134,37 @@ migrate_recover(Source *source, Qmp *qmp)
                       sent ? "" : failed->message);
     }
     g_usleep(ASK_EACH_MS * 1000);
+}
+
+bool
+guest_migrate_has_switched(uint32_t vmid)
+{
+    g_autofree char *stopped = migrate_stopped_path(vmid);
+
+    return access(stopped, F_OK) == 0;
+}
+
+/* A task that was killed leaves the file behind, and the VM may have returned since. QEMU cannot be
+ * asked, because the task holds its monitor. */
+static bool
+is_sending_rest(const GuestCall *call)
+{
+    if (!guest_migrate_has_switched(call->vmid) || !guest_running(call->vmid)) {
+        return false;
+    }
+    g_autofree char *home = call->cfs != NULL ? guest_find_node(call->cfs, call->vmid, NULL) : NULL;
+    return operation_worker(call->vmid, OPERATION_MIGRATE) != 0
+           || (home != NULL && !g_str_equal(home, cfs_client_node(call->cfs)));
+}
+
+void
+guest_migrate_await_rest(const GuestCall *call, QWait *wait)
+{
+    if (wait->expired || !is_sending_rest(call)) {
+        return;
+    }
+    guest_say(call, "VM %u: waiting until its memory has reached the migration's target",
+              call->vmid);
+    while (q_wait_pause(wait, NULL) && is_sending_rest(call)) {
+    }
 }

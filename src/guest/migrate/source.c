@@ -348,6 +348,8 @@ guest_migrate(const GuestMigrate *job, GError **error)
         return false;
     }
     bool running = guest_running(call->vmid);
+    g_autofree char *stopped = migrate_stopped_path(call->vmid);
+    unlink(stopped); /* of an earlier migration, whose task was killed */
     operation_cancel_reboot(call->vmid);
     migrate_stamp(call, "starting migration of VM %u to node '%s'%s%s%s", call->vmid, job->target,
                   job->address != NULL ? " (" : "", job->address != NULL ? job->address : "",

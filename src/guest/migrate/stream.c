@@ -124,11 +124,9 @@ migrate_begin_stream(Source *source, GError **error)
     g_autoptr(Qmp) qmp = operation_record(call->vmid, &streamed, error)
                              ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
                              : NULL;
-    g_autofree char *stopped = migrate_stopped_path(call->vmid);
     g_autofree char *paused = migrate_paused_path(call->vmid);
 
-    unlink(stopped); /* of an earlier one */
-    unlink(paused);
+    unlink(paused); /* of an earlier one */
     choose_downtime(source);
     if (qmp == NULL || !set_parameters(source, qmp, error)
         || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))

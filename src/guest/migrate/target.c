@@ -580,6 +580,27 @@ target_wait_a_little(Target *target)
     }
 }
 
+static void
+report_run(Target *target)
+{
+    const GuestCall *call = &target->job->call;
+
+    target->runs = true;
+    target->ran_ms = q_clock_mono_ms();
+    target_tell_state(target, "running", NULL);
+    migrate_stamp(call, "VM %u %s on this node", call->vmid,
+                  target->job->paused ? "stays paused" : "runs");
+}
+
+void
+target_try_run(Target *target)
+{
+    if (!target->runs && target->qmp != NULL
+        && migrate_let_run(target->qmp, target->job->paused, NULL)) {
+        report_run(target);
+    }
+}
+
 /* The VM is complete and ours. A lost connection to QEMU, or a program that has one of its images
  * open for a moment, must not cost the guest its memory. */
 static bool
@@ -593,6 +614,7 @@ retry_run(Target *target, GError **error)
         g_clear_pointer(&target->qmp, qmp_free);
         target->qmp = qmp_connect(vmid, QMP_CONNECT_MS, &cause);
         if (target->qmp != NULL && migrate_let_run(target->qmp, target->job->paused, &cause)) {
+            report_run(target);
             return true;
         }
         if (!guest_running(vmid) || !q_wait_pause(&wait, NULL)) {
@@ -621,15 +643,17 @@ let_run(Target *target, GError **error)
     if (target->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_tls_stop(target->qmp, NULL); /* the last moment when QEMU surely answers */
     }
-    if ((target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, NULL))
-        && !retry_run(target, error)) {
-        return false;
+    target_try_run(target);
+    bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED;
+    if (!whole) {
+        /* A QEMU that waits for a page does not respond, for as long as the stream takes. */
+        target->ran_ms = target->runs ? target->ran_ms : q_clock_mono_ms();
+        whole = target_take_memory(target, error);
+        if (whole && target->runs) {
+            target_tell_state(target, "running", NULL);
+        }
     }
-    target->ran_ms = q_clock_mono_ms();
-    target_tell_state(target, "running", NULL);
-    migrate_stamp(call, "VM %u %s on this node", call->vmid,
-                  target->job->paused ? "stays paused" : "runs");
-    bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED || target_take_memory(target, error);
+    whole = whole && (target->runs || retry_run(target, error));
     migrate_tls_remove(target->qmp, call->vmid);
     g_clear_pointer(&target->qmp, qmp_free); /* the handover of dirty bitmaps needs the monitor */
     if (whole) {

@@ -28,6 +28,7 @@ typedef struct {
     int lost_looks;
     CfsGeneration source_lease; /* under which the source keeps memory that is still to come */
     bool streaming;
+    bool runs;           /* QEMU has confirmed that */
     bool loading;        /* post-copy: the devices come, then it may run */
     Qmp *urgent;         /* post-copy: a monitor that answers while QEMU itself waits for memory */
     int64_t listened_ms; /* post-copy: when the source was asked last */
@@ -46,6 +47,9 @@ void target_look_at_source(Target *target); /* whether its node is a member */
 /** target_tell_state: writes what guest_incoming_state() reads. @error (nullable) */
 void target_tell_state(const Target *target, const char *state, const char *error);
 void target_wait_a_little(Target *target);
+
+/** target_try_run: resumes the VM once, if QEMU responds. Sets @target->runs. */
+void target_try_run(Target *target);
 
 /** target_take_memory: the guest runs, and stands still wherever it needs memory that has not come
  *  yet. Returns: true when all is here, false when the rest is lost, and the guest with it */

@@ -9,6 +9,7 @@
 #include "guest/core/node_config.h"
 #include "guest/device/resources.h"
 #include "guest/effects.h"
+#include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/power/start_task.h"
@@ -26,6 +27,7 @@
 #define MARK_MAX (1 << 20)
 #define DELAY_S 3
 #define DOWN_S 180
+#define POSTCOPY_POLL_MS 200
 
 /* How long a start at boot waits. After that it is tried, so that its task log has the reason. */
 enum {
@@ -399,12 +401,18 @@ end_one(gpointer data)
         .undo = &guest_effects,
         .say = print_line,
     };
+    QWait wait = q_wait_begin(entry->delay_s * 1000, POSTCOPY_POLL_MS);
 
+    guest_migrate_await_rest(&call, &wait);
+    if (!guest_running(entry->vmid)) {
+        return NULL;
+    }
     guest_say(&call, "VM %u: shutting down", entry->vmid);
     if (cfs != NULL && guest_shutdown(&call, true, &error)) {
         guest_say(&call, "VM %u: has shut down", entry->vmid);
         return NULL;
     }
+    guest_migrate_await_rest(&call, &wait); /* it may have been handed over meanwhile */
     /* Without its configuration: cfsd is away, or the guest is only on its way here. */
     g_autofree char *status = guest_qmp_status(entry->vmid, NULL);
     if (error != NULL) {
