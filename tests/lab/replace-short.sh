@@ -21,3 +21,10 @@ within 120 lab_is_whole && caught_up node1 node3
 same "$(conf)" "$before" "with the same entry"
 within 60 on node1 pvesh create /nodes/node3/qemu/100/status/start && guest_runs_on 100 node3; ok "another node starts its VM there"
 same "$(on node3 cksum $image)" "$data" "with the old disk"
+
+# As if it had been replaced again. Its quorate-apid would stop Corosync.
+lab daemon stop node3 apid && on node1 sh -c 'cat /proc/sys/kernel/random/uuid >> /etc/pve/nodes/node3/priv/hosts' &&
+    within 60 eval '! on node3 touch /etc/pve/from-old-host' && during 2 on node1 touch /etc/pve/from-node1
+ok "a replaced host cannot write, and the others can"
+lab daemon start node3 apid
+within 90 on node3 test -e /etc/corosync/authkey.replaced; ok "it leaves the cluster"

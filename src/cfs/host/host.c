@@ -497,6 +497,7 @@ cfs_host_free(CfsHost *host)
     g_free(host->disk_error);
     g_free(host->folder);
     g_free(host->suspect_path);
+    g_clear_pointer(&host->judged_hosts, g_bytes_unref);
     cfs_shown_close(host->shown_fd);
     g_free(host->node);
     g_free(host->boot);

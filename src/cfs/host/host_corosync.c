@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cluster/corosync_conf.h"
 #include "cluster/link_guard.h"
+#include "cluster/host_id.h"
 #include "sys/log.h"
 
 /* Corosync's side of the host: two groups and the quorum flag. */
@@ -64,10 +65,48 @@ on_bulk_lost(gpointer data)
 }
 
 static void
+feed_flag(CfsHost *host)
+{
+    cfs_host_feed(host, &(ReplicaInput){ .kind = REPLICA_FLAG,
+                                         .flag = host->has_flag && !host->is_replaced });
+}
+
+static void
 on_flag(bool quorate, gpointer data)
 {
-    partial_partition_quorum(((CfsHost *)data)->partial_partition, quorate);
-    cfs_host_feed(data, &(ReplicaInput){ .kind = REPLICA_FLAG, .flag = quorate });
+    CfsHost *host = data;
+
+    partial_partition_quorum(host->partial_partition, quorate);
+    host->has_flag = quorate;
+    feed_flag(host);
+}
+
+/* quorate-apid then stops Corosync. Until it has, no client may act as the node. */
+void
+cfs_host_follow_hosts(CfsHost *host)
+{
+    g_autofree char *path = g_strdup_printf(HOSTS_PATH, host->node);
+    const TreeEntry *entry = tree_lookup(replica_tree(host->replica), path);
+
+    if (host->votequorum == NULL || entry == NULL || entry->data == NULL
+        || (host->judged_hosts != NULL && g_bytes_equal(entry->data, host->judged_hosts))) {
+        return;
+    }
+    gsize length;
+    const char *data = g_bytes_get_data(entry->data, &length);
+    g_autofree char *hosts = g_strndup(length > 0 ? data : "", length);
+    bool is_replaced = host_id_is_replaced(hosts);
+    g_autoptr(QFileLock) lock = is_replaced ? host_id_lock_replaced(hosts) : NULL;
+
+    if (is_replaced && lock == NULL) {
+        return;
+    }
+    g_clear_pointer(&host->judged_hosts, g_bytes_unref);
+    host->judged_hosts = g_bytes_ref(entry->data);
+    if (is_replaced != host->is_replaced) {
+        host->is_replaced = is_replaced;
+        feed_flag(host);
+    }
 }
 
 static void

@@ -140,12 +140,14 @@ cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
         cfs_shown_write(host->shown_fd, replica_shown(host->replica));
         cfs_host_note_cluster(host);
         cfs_host_follow_config(host);
+        cfs_host_follow_hosts(host);
         follow_key_rotation(host, effect);
         if (host->events.visible != NULL) {
             host->events.visible(effect, host->events.data);
         }
         break;
     case EFFECT_QUORUM:
+        cfs_host_follow_hosts(host);
         if (host->events.quorum != NULL) {
             host->events.quorum(host->events.data);
         }

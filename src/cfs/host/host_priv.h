@@ -47,6 +47,9 @@ struct CfsHost {
     LinkGuard *link_guard;
     PartialPartition *partial_partition;
     guint follow_source;
+    bool has_flag;              /* votequorum's */
+    bool is_replaced;           /* by another host, so the flag does not count */
+    GBytes *judged_hosts;       /* (nullable): the list of hosts that is_replaced follows from */
     GCancellable *witness_task; /* of all questions to the witness; NULL: none was asked */
     char *witness_said;         /* as last told; NULL: nothing amiss */
     int witness_ms;             /* how long its last response took; 0: there was none */
@@ -83,6 +86,8 @@ void cfs_host_note_cluster(CfsHost *host);
 /** cfs_host_follow_config: joins the groups; begins anew when the tree has got its corosync.conf.
  */
 void cfs_host_follow_config(CfsHost *host);
+/** cfs_host_follow_hosts: denies quorum while the tree says that this host has been replaced. */
+void cfs_host_follow_hosts(CfsHost *host);
 void cfs_host_leave_corosync(CfsHost *host);
 /** cfs_host_keep_name: a member whose host was given another name stays who it was: to the others,
  * and in all that the tree has of it. True: it was renamed, and @host is called as before. */

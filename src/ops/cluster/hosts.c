@@ -5,45 +5,11 @@
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_file.h"
-#include "cluster/join_state.h"
+#include "cluster/host_id.h"
 #include "ops/cluster/tree.h"
 #include "sys/file.h"
 #include "sys/log.h"
-#include "sys/paths.h"
 #include "sys/service.h"
-
-#define HOSTS_PATH "nodes/%s/priv/hosts"
-#define HOST_ID_FILE Q_STATE_DIR "/host-id"
-
-enum { ID_LINE_BYTES = 37 }; /* a UUID and a newline */
-
-/* Returns: (transfer full) (nullable): with its newline */
-static char *
-read_id(void)
-{
-    g_autofree char *id = q_file_read_or_empty(HOST_ID_FILE);
-
-    return strlen(id) == ID_LINE_BYTES ? g_steal_pointer(&id) : NULL;
-}
-
-static char *
-create_id(GError **error)
-{
-    g_autofree char *uuid = g_uuid_string_random();
-    g_autofree char *id = g_strconcat(uuid, "\n", NULL);
-
-    return q_file_write_atomic(HOST_ID_FILE, id, strlen(id), 0644, error) ? g_steal_pointer(&id)
-                                                                          : NULL;
-}
-
-/* A host that is not listed proves nothing: it may have lost its ID, or the list may be old. */
-static bool
-is_replaced(const char *hosts)
-{
-    g_autofree char *id = read_id();
-
-    return id != NULL && strstr(hosts, id) != NULL && !g_str_has_suffix(hosts, id);
-}
 
 char *
 cluster_hosts_read(CfsClient *cfs, const char *node)
@@ -62,9 +28,9 @@ cluster_hosts_append(CfsClient *cfs, CfsTxn *txn, const char *node, GError **err
     uint64_t version = CFS_ABSENT;
     g_autofree char *hosts = cfs_read_or_empty(cfs, path, &version, error);
     /* A node that is offline keeps the list in which the old ID is replaced. */
-    g_autofree char *id = hosts != NULL && !is_replaced(hosts) ? read_id() : NULL;
+    g_autofree char *id = hosts != NULL && !host_id_is_replaced(hosts) ? host_id_read() : NULL;
 
-    if (hosts == NULL || (id == NULL && (id = create_id(error)) == NULL)
+    if (hosts == NULL || (id == NULL && (id = host_id_create(error)) == NULL)
         || !cluster_tree_make_dirs(cfs, txn, directory, error)) {
         return false;
     }
@@ -95,26 +61,17 @@ cluster_hosts_ensure(CfsClient *cfs, const char *node, GError **error)
            && (lock == NULL || *hosts != '\0' || cluster_hosts_record(cfs, node, error));
 }
 
-/* A host that joins again is not the last one until it has its vote. */
-static bool
-is_joining(void)
-{
-    g_auto(JoinState) state = { 0 };
-
-    return join_state_load(&state, NULL) && state.step >= JOIN_FILES && !state.leaves;
-}
-
 bool
 cluster_exclude_if_replaced(const char *hosts)
 {
     static _Atomic bool is_stopped;
     g_autoptr(GError) error = NULL;
 
-    if (!is_replaced(hosts)) {
+    if (!host_id_is_replaced(hosts)) {
         return false;
     }
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
-    if (lock == NULL || is_joining() || !is_replaced(hosts)) {
+    g_autoptr(QFileLock) lock = host_id_lock_replaced(hosts);
+    if (lock == NULL) {
         return true;
     }
     /* Without its key, Corosync does not start at the next boot either. */

@@ -1,11 +1,7 @@
 #pragma once
 #include "cfs/client/client.h"
 
-/*
- * Which host is a node. A replaced host still has the node's name and keys, and must not act as
- * that node with its old disks. Each host has a random ID. The file nodes/NAME/priv/hosts lists the
- * IDs that a node has had, the current one last.
- */
+/* The lists of the hosts that have been a node: cluster/host_id.h. */
 
 /** cluster_hosts_read: (transfer full): the list of @node; "" if there is none */
 char *cluster_hosts_read(CfsClient *cfs, const char *node);
