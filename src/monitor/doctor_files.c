@@ -229,7 +229,8 @@ check_local_edits(const FileCheck *check, const char *text, const char *own)
         }
         JsonObject *row = finding_add(
             check->doctor, FAULT, "corosync-edited",
-            "To keep the edit, copy that file to /etc/pve. To undo it, run on that node: "
+            "To keep the edit, make it in /etc/pve/corosync.conf too, with a config_version above "
+            "that node's. To undo it, run on that node: "
             "cp -b /etc/pve/corosync.conf /etc/corosync/ && corosync-cfgtool -R. If Corosync "
             "cannot reload the file, restart it there: systemctl restart corosync",
             "Other nodes cannot rejoin after a reboot, because an edit of " COROSYNC_CONF_FILE

@@ -44,6 +44,12 @@ lab partition node1 node2 node3 && within 60 eval '! node_is_quorate node1' && s
 same "$? $(daemon_pid node1 corosync) $(on node1 cat /etc/corosync/corosync.conf)" "0 $pid $good" "a local edit of the file does not spread after a partition"
 on node3 cp /etc/pve/corosync.conf /etc/corosync/corosync.conf
 
+# The administrator edits the file on each host, and has not reloaded yet.
+for node in node1 node2 node3; do on $node sed -i 's/config_version: .*/config_version: 700/' /etc/corosync/corosync.conf; done
+on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && during 75 runs_newest node2 && on node3 grep -q 'version: 700' /etc/corosync/corosync.conf
+ok "an edit that is not loaded is neither undone nor activated"
+for node in node1 node2 node3; do on $node cp /etc/pve/corosync.conf /etc/corosync/corosync.conf; done
+
 # A starting Corosync exits while a member runs a higher version.
 on node3 sh -c 'sed -i "s/config_version: .*/config_version: 800/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null
 soon 60 "*edit of /etc/corosync/corosync.conf has given node 'node3' a higher*" "the verdict reports a member that runs a local edit" on node1 pvecm verdict
@@ -55,6 +61,11 @@ on node3 sh -c 'sed -i "s/config_version: .*/config_version: 801/" /etc/corosync
 soon 60 "*has given node 'node3' a higher*" "without quorum, the doctor of that node reports the edit" on node3 pvecm doctor
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 120 on node1 touch /etc/pve/from-node1; ok "and the quorum returns by itself"
 lab power on node2 && within 120 lab_is_whole
+for node in node1 node2 node3; do on $node sed -i 's/config_version: .*/config_version: 750/' /etc/corosync/corosync.conf; done
+on node1 corosync-cfgtool -R > /dev/null
+soon 60 "*no node can be removed*higher config_version*" "while all nodes run an edit, a removal is refused" on node1 pvecm delnode node9 --dry-run 1
+change_conf 's/config_version: .*/config_version: 751/' && within 60 runs_newest node1 && within 60 runs_newest node3
+ok "the doctor's advice keeps the edit"
 on node3 sh -c 'sed -i "s/config_version: .*/config_version: 802/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null &&
     within 60 on node1 pvecm delnode node9 > /dev/null 2>&1 && on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf &&
     within 60 runs_newest node3

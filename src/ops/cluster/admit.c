@@ -6,6 +6,7 @@
 #include "cfs/client/queries.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/hosts.h"
+#include "ops/cluster/local_edit.h"
 #include "ops/cluster/replace.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
@@ -344,7 +345,8 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
 
     if (cfs != NULL && check_token(cfs, args, error) && check_joiner(args, error)
         && check_release(cfs, args, error) && cluster_parse_links(args->link, links, error) >= 0
-        && wait_settled(error) && check_no_old_member_is_offline(cfs, args, error))
+        && wait_settled(error) && check_no_old_member_is_offline(cfs, args, error)
+        && local_edit_check_join(cfs, error))
         add_in_turn(ops, &adding, &fresh, error);
     /* A Corosync that only some members know keeps them from forming a ring, and so from loading
      * the file that would end that. Their leases would expire. */

@@ -1,6 +1,7 @@
 #include "ops/cluster/delete.h"
 #include <string.h>
 #include "access/keys.h"
+#include "ops/cluster/local_edit.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "base/section_config.h"
@@ -404,7 +405,8 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
                            "without node '%s' the cluster would have no quorum: start or delete "
                            "any offline nodes first",
                            node->name);
-    if (!check_no_old_member_is_offline(ops, cfs, node->name, args->force, error))
+    if ((!args->force && !is_last && !local_edit_check_removal(conf, error))
+        || !check_no_old_member_is_offline(ops, cfs, node->name, args->force, error))
         return false;
     if (guests)
         ops_warn(ops, "the configurations of its VMs stay in " Q_PVE_DIR "/nodes/%s", node->name);

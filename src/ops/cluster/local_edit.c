@@ -26,24 +26,28 @@ is_recent(const char *path)
     return stat(path, &file) != 0 || ABS(q_clock_wall_s() - file.st_mtime) < EDIT_GRACE_S;
 }
 
-/* That proves that the cluster's file works. A node that the edit keeps out is in the ring for a
- * moment each time that it tries. */
+/* A node that runs the cluster's file proves that it works. One that the edit keeps out is in the
+ * ring for a moment each time that it tries. An edit that is not loaded keeps no node out, and the
+ * other hosts may have it too: the reload would activate it there, and cut this node off. */
 static bool
-works_on_another_node(const char *text, const char *node)
+is_loaded_only_here(const char *text, const char *node)
 {
     g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
     g_autoptr(GArray) members = corosync_conf_nodes(conf);
     g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
+    bool is_loaded = false, is_proven = false;
 
     for (guint i = 0; i < members->len; i++) {
         const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
+        int64_t version = cluster_maps_member_version(maps, member->id);
 
-        if (!g_str_equal(member->name, node)
-            && cluster_maps_member_version(maps, member->id) == corosync_conf_version(conf)) {
-            return true;
+        if (g_str_equal(member->name, node)) {
+            is_loaded = version > corosync_conf_version(conf);
+        } else if (version == corosync_conf_version(conf)) {
+            is_proven = true;
         }
     }
-    return false;
+    return is_loaded && is_proven;
 }
 
 /* An edit of the nodes or their addresses may be a repair. A difference that comes from a later
@@ -63,7 +67,7 @@ find_replacement(CfsClient *cfs, const char *node)
 
     return text != NULL && corosync_text_version(present) > corosync_text_version(text)
                    && !corosync_file_is_committed(present) && !is_recent(COROSYNC_CONF_FILE)
-                   && !may_be_repair(present, text) && works_on_another_node(text, node)
+                   && !may_be_repair(present, text) && is_loaded_only_here(text, node)
                ? g_steal_pointer(&text)
                : NULL;
 }
@@ -95,4 +99,58 @@ local_edit_undo(CfsClient *cfs, const char *node, GError **error)
 
     return text == NULL
            || (corosync_file_install(COROSYNC_CONF_FILE, text, error) && reload(error));
+}
+
+/* Returns: (transfer none) (nullable): a member that would not load the next version of @conf.
+ * @all: (out): no member would */
+static const char *
+find_edited(const CorosyncConf *conf, bool *all)
+{
+    g_autoptr(GArray) members = corosync_conf_nodes(conf);
+    g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
+    const char *edited = NULL;
+
+    *all = true;
+    for (guint i = 0; i < members->len; i++) {
+        const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
+
+        if (!cluster_maps_is_joined(maps, member->id)) {
+            continue;
+        }
+        if (cluster_maps_member_version(maps, member->id) > corosync_conf_version(conf) + 1) {
+            edited = member->name;
+        } else {
+            *all = false;
+        }
+    }
+    return edited;
+}
+
+static bool
+refuse(const char *what, const char *edited, GError **error)
+{
+    return q_set_error(error, Q_ERROR_CONFLICT,
+                       "no node can %s, because an edit of " COROSYNC_CONF_FILE
+                       " has given node '%s' a higher config_version than the cluster's. "
+                       "'pvecm doctor' shows how to keep or undo the edit",
+                       what, edited);
+}
+
+bool
+local_edit_check_join(CfsClient *cfs, GError **error)
+{
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, error);
+    bool all;
+    const char *edited = conf != NULL ? find_edited(conf, &all) : NULL;
+
+    return conf != NULL && (edited == NULL || refuse("join", edited, error));
+}
+
+bool
+local_edit_check_removal(const CorosyncConf *conf, GError **error)
+{
+    bool all;
+    const char *edited = find_edited(conf, &all);
+
+    return edited == NULL || !all || refuse("be removed", edited, error);
 }

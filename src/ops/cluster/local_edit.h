@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "cluster/corosync_conf.h"
 
 /**
  * local_edit_undo:
@@ -9,3 +10,10 @@
  * may be a repair or part of a change on all hosts. It blocks.
  */
 bool local_edit_undo(CfsClient *cfs, const char *node, GError **error);
+
+/** local_edit_check_join: Errors: Q_ERROR_CONFLICT: such an edit would keep a new node out */
+bool local_edit_check_join(CfsClient *cfs, GError **error);
+
+/** local_edit_check_removal: Errors: Q_ERROR_CONFLICT: all members run such an edit. It is never
+ *  undone, so Corosync would keep the node. */
+bool local_edit_check_removal(const CorosyncConf *conf, GError **error);
