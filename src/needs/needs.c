@@ -204,12 +204,11 @@ add_network(GPtrArray *all, const GuestSection *section, const char *key)
     }
 }
 
-/* Only files that QEMU cannot start without. A pre-start hook may write them. */
+/* Only files that QEMU cannot start without. */
 static void
-add_files_of_args(GPtrArray *all, const GuestSection *section, const char *args)
+add_files_of_args(GPtrArray *all, const char *args)
 {
-    g_autoptr(GPtrArray) words =
-        guest_get(section, "hookscript") == NULL ? guest_shell_split(args, NULL) : NULL;
+    g_autoptr(GPtrArray) words = guest_shell_split(args, NULL);
 
     for (guint i = 1; words != NULL && i < words->len; i++) {
         const char *option = words->pdata[i - 1], *word = words->pdata[i];
@@ -254,7 +253,7 @@ add_host_of_key(GPtrArray *all, const GuestSection *section, const char *key)
     } else if (strcmp(family, "hookscript") == 0) {
         add_volume(all, NEED_HOST, key, "hook", value);
     } else if (strcmp(family, "args") == 0) {
-        add_files_of_args(all, section, value);
+        add_files_of_args(all, value);
     } else if (strcmp(family, "hugepages") == 0) {
         add_need(all, NEED_HOST, key, "file",
                  strcmp(value, "1024") == 0 ? "/sys/kernel/mm/hugepages/hugepages-1048576kB"
@@ -369,15 +368,16 @@ name_exclusive(const GuestSection *section, const GPtrArray *keys)
 
 /* ------------------------------------------------------------------ the whole configuration */
 
-/* A hook may set up a bridge or a virtual function, open an encrypted disk, or mount a file system
- * that all nodes reach. Any other file is data that only one node has. */
+/* A hook may set up a bridge or a virtual function, open an encrypted disk, write a file of
+ * `args`, or mount a file system that all nodes reach. Any other file is data that only one node
+ * has. */
 static bool
 hook_may_create(const Need *need)
 {
     const char *resource = need->resource != NULL ? need->resource : "";
 
     return g_str_has_prefix(resource, "bridge ") || g_str_has_prefix(resource, "device ")
-           || g_str_has_prefix(resource, "backing ")
+           || g_str_has_prefix(resource, "backing ") || g_strcmp0(need->key, "args") == 0
            || (need->kind != NEED_MEDIUM && g_str_has_prefix(resource, "file /dev/"))
            || (need->kind == NEED_DISK && need->storage == NULL && need->shared);
 }

@@ -268,6 +268,13 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
             }
         }
     }
+    for (guint i = 0; live && i < obstacles->len; i++) { /* likewise */
+        GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (obstacle->hook_resource != NULL && g_strcmp0(obstacle->key, "args") == 0) {
+            leave_to_hook(obstacle);
+        }
+    }
     return obstacles;
 }
 

@@ -58,8 +58,14 @@ is "$(on node1 ha-manager rules list --type resource-affinity --resource 100 --n
 on node1 ha-manager rules remove pair
 on node1 ha-manager rules add node-affinity liked --nodes node1,node2 --resources 101,102; ok "two nodes are preferred"
 within 60 ha_has_started node1 102 && guest_runs_on 101 node2; ok "each service has one of them"
+on node1 sh -c 'mkdir -p "${0%/*}"; printf "#!/bin/sh\n%s\n" "$1" > "$0"; chmod +x "$0"' /mnt/shared/snippets/bridge \
+    '[ "$2" != pre-start ] || ip link add vmbr7 up type bridge' &&
+    guest_create_idle node1 103 --net0 virtio,bridge=vmbr7 --hookscript shared:snippets/bridge --start 1 > /dev/null &&
+    on node1 ha-manager add 103 2> /dev/null && within 60 ha_has_started node1 103
+ok "a VM's bridge comes from its hook script"
 lab power off node1
 within 60 guest_runs_on 102 node3; ok "with one lost, the third node is better than none"
+within 60 guest_runs_on 103 node2 node3; ok "a VM is recovered on a node where only its hook script creates its bridge"
 caught_up node2
 is "$(on node2 ha-manager explain 102)" "*node2*apart*" "and explain says what is wrong with the preferred one"
 is "$(lab history --overlaps)" "" "nothing ever ran twice"

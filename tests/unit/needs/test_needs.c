@@ -116,7 +116,6 @@ test_start(Fixture *fixture, gconstpointer data)
         /* Not needed in order to run. */
         { "args: -virtfs local,path=/srv/a.raw,mount_tag=a\n", "args: no file" },
         { "args: -serial file:/srv/a.raw -append file=/srv/a.raw\n", NULL },
-        { HOOK "args: -kernel /srv/a.raw\n", NULL },
         { "unused0: " DISK1 "\nvmstate: mine:100/vm-100-state.raw\n[s]\nscsi0: " DISK1 "\n", NULL },
         { "cicustom: user=local:snippets/u\n", NULL },
         { "ide2: cdrom,media=cdrom\nide3: none,media=cdrom\nusb0: spice\nserial0: socket\n", NULL },
@@ -226,10 +225,9 @@ static void
 test_created_by_hook(Fixture *fixture, gconstpointer data)
 {
     static const char *const created[] = {
-        HOOK "net0: virtio,bridge=vmbr1\n",
-        HOOK "usb0: mapping=stick\n",
-        HOOK "scsi0: /dev/mapper/secret\n",
-        HOOK "scsi0: /srv/a.raw,shared=1\n",
+        HOOK "net0: virtio,bridge=vmbr1\n", HOOK "usb0: mapping=stick\n",
+        HOOK "scsi0: /dev/mapper/secret\n", HOOK "scsi0: /srv/a.raw,shared=1\n",
+        HOOK "args: -kernel /srv/a.raw\n",
     };
     g_autoptr(GuestNode) third = guest_node_new("node3", fixture->storages, "{}", NULL);
     g_autoptr(GPtrArray) nodes = g_ptr_array_new();
@@ -413,6 +411,7 @@ test_migration(Fixture *fixture, gconstpointer data)
         { HOOK "net0: virtio,bridge=vmbr1\n", "net0: no vmbr1" },
         { "scsi0: /srv/a.raw,shared=1\n", "scsi0: no file" },
         { HOOK "scsi0: /srv/a.raw,shared=1\n", NULL, false, NULL, "unless the pre-start hook" },
+        { HOOK "args: -kernel /srv/a.raw\n", NULL, false, NULL, "unless the pre-start hook" },
         { "hookscript: local:snippets/h\n", "hookscript: no hook" },
         { CLOUDINIT "cicustom: user=local:snippets/u\n", "cicustom: no snippet" },
         { "ide0: far:100/vm-100-cloudinit.raw,media=cdrom\ncicustom: user=local:snippets/u\n",
