@@ -318,7 +318,7 @@ make_room(HaRound *round, const char *sid, GPtrArray *allowed, GHashTable *toget
 typedef struct {
     const char *node;
     bool full;      /* its memory is promised to others */
-    bool is_needed; /* as the only node for a larger VM that waits */
+    bool is_needed; /* by a larger or a replicated VM that waits */
     double score;
 } Scored;
 
@@ -369,6 +369,35 @@ node_to_spare(HaRound *round, const HaService *service)
                : -1;
 }
 
+/* Under `overcommit=0`: whether @service would take the room that a replicated VM of its node needs
+ * on @node. In a shutdown, that VM is recovered only after its last replication run. */
+static bool
+displaces_replica(HaRound *round, const HaService *service, const char *node, double needed)
+{
+    guint index = (guint)ha_usage_find(round->usage, node);
+    GHashTableIter iter;
+    gpointer value;
+
+    if (!round->world->datacenter->holds_for_memory || service->state != HA_STATE_RECOVERY)
+        return false;
+    g_hash_table_iter_init(&iter, round->status->services); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *other = value;
+        const HaConfig *config = other != service && g_strcmp0(other->node, service->node) == 0
+                                     ? round_config(round, other->sid)
+                                     : NULL;
+        if (config == NULL || config->copies == NULL
+            || round_request(round, other->sid) != HA_REQUEST_STARTED
+            || !ha_copies_allow(config->copies, ha_disks_home(config, other->node), node))
+            continue;
+        double bytes = round_memory_needed(round, other, index);
+        if (ha_usage_fits(round->usage, index, bytes)
+            && !ha_usage_fits(round->usage, index, bytes + needed))
+            return true;
+    }
+    return false;
+}
+
 /* Step 8. @preferred is not empty. */
 static const char *
 choose_by_score(HaRound *round, const HaService *service, HaPreference preference,
@@ -385,7 +414,8 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
         int index = ha_usage_find(round->usage, node);
         double needed = round_memory_needed(round, service, (guint)index);
         bool full = !ha_usage_fits(round->usage, (guint)index, needed);
-        sorted[i] = (Scored){ node, full, index == spared, scores[index] };
+        bool is_needed = index == spared || displaces_replica(round, service, node, needed);
+        sorted[i] = (Scored){ node, full, is_needed, scores[index] };
     }
     qsort(sorted, preferred->len, sizeof *sorted, compare_scored);
     for (guint i = 0; preference == HA_PREFER_NEXT && i + 1 < preferred->len; i++) {

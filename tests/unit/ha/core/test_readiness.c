@@ -644,6 +644,29 @@ test_hold_takes_no_older_replica(void)
     expect_down(world, "no node has 20.0 GiB of memory left");
 }
 
+/* The VM on shared storage comes first, and node2 has the better score. */
+static void
+test_hold_spares_replica(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    world->datacenter->holds_for_memory = true;
+    cluster_config(world, "vm:102")->max_mem = 30 * GIB;
+    cluster_config(world, "vm:103")->order = 1;
+    config->copies = ha_copies_new();
+    config->max_loss_s = 600;
+    ha_copies_add(config->copies, "node2", 990, 600);
+
+    g_autoptr(HaTrial) trial = ha_trial_new(world, &timing);
+    HaWorld *after = ha_trial_world(trial);
+    ha_trial_fail(trial, "node1");
+    g_assert_true(ha_trial_run(trial));
+    g_assert_cmpstr(cluster_service(after, "vm:103")->node, ==, "node3");
+    g_assert_cmpstr(cluster_service(after, "vm:100")->node, ==, "node2");
+}
+
 static void
 test_hold_prevents_failback(void)
 {
@@ -785,6 +808,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/lease-in-force", test_lease_in_force);
     g_test_add_func("/ha/core/readiness/slow-disk", test_slow_disk);
     g_test_add_func("/ha/core/readiness/distant-witness", test_distant_witness);
+    g_test_add_func("/ha/core/readiness/hold-spares-replica", test_hold_spares_replica);
     g_test_add_func("/ha/core/readiness/overcommit", test_overcommit);
     g_test_add_func("/ha/core/readiness/hold", test_hold);
     g_test_add_func("/ha/core/readiness/hold-takes-no-older-replica",
