@@ -103,10 +103,8 @@ recover(Target *target, int64_t *since_ms, GError **error)
     return true;
 }
 
-/* After a reboot of the source, QEMU keeps waiting on a connection that nobody has closed.
- * @over_ms: (inout): since when the source has had nothing to send; 0: it has */
-static bool
-has_source_ended(Target *target, int64_t *over_ms)
+bool
+target_source_has_ended(Target *target)
 {
     int64_t now_ms = q_clock_mono_ms();
 
@@ -114,18 +112,17 @@ has_source_ended(Target *target, int64_t *over_ms)
         return false;
     }
     if (ask_source(target) != GUEST_SOURCE_OVER) {
-        *over_ms = 0;
-    } else if (*over_ms == 0) {
-        *over_ms = now_ms;
+        target->over_ms = 0;
+    } else if (target->over_ms == 0) {
+        target->over_ms = now_ms;
     }
-    return *over_ms != 0 && now_ms - *over_ms > LAST_DATA_MS;
+    return target->over_ms != 0 && now_ms - target->over_ms > LAST_DATA_MS;
 }
 
 bool
 target_take_memory(Target *target, GError **error)
 {
     int64_t whole_ms = q_clock_mono_ms(); /* when the stream was last seen to flow */
-    int64_t over_ms = 0;
 
     for (;;) {
         target_look_at_qemu(target);
@@ -148,7 +145,7 @@ target_take_memory(Target *target, GError **error)
         default:
             target_try_run(target);
             whole_ms = q_clock_mono_ms();
-            if (has_source_ended(target, &over_ms)) {
+            if (target_source_has_ended(target)) {
                 return lose_memory(target, error);
             }
             target_wait_a_little(target);

@@ -43,6 +43,14 @@ ask_task(Source *source)
     return ours ? json_object_ref(task) : NULL;
 }
 
+/* QEMU exits if its stream breaks before the state of the devices has arrived. */
+static bool
+may_lack_devices(JsonObject *task)
+{
+    return task != NULL && g_str_equal(q_json_string(task, "state", ""), "listening")
+           && !json_object_has_member(task, "paused-ms");
+}
+
 /* No byte more for a while. Once all is sent, only the network can still bring it: a QEMU (7.2)
  * whose stream is broken then waits for ever, and what was on its way is lost. */
 static void
@@ -52,7 +60,7 @@ press(Source *source, Qmp *qmp)
 
     if (task != NULL && q_json_bool(task, "whole", false)) {
         source->view.qemu = MIGRATION_QEMU_COMPLETED; /* by the word of the one who has it */
-    } else if (source->progress.remaining_bytes > 0) {
+    } else if (source->progress.remaining_bytes > 0 && !may_lack_devices(task)) {
         migrate_stamp(&source->job->call, "no progress for %d s: reconnecting", STALL_MS / 1000);
         qmp_do(qmp, "migrate-pause", NULL, QMP_COMMAND_MS, NULL);
     }

@@ -647,7 +647,10 @@ let_run(Target *target, GError **error)
     bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED;
     if (!whole) {
         /* A QEMU that waits for a page does not respond, for as long as the stream takes. */
-        target->ran_ms = target->runs ? target->ran_ms : q_clock_mono_ms();
+        if (!target->runs) {
+            target_tell_state(target, "listening", NULL); /* the devices have arrived */
+            target->ran_ms = q_clock_mono_ms();
+        }
         whole = target_take_memory(target, error);
         if (whole && target->runs) {
             target_tell_state(target, "running", NULL);
@@ -676,6 +679,11 @@ receive(Target *target, GError **error)
         target->view.fate = migrate_fate(&target->migration);
         target_look_at_source(target);
         ask_source(target);
+        if (!target->view.early || target->view.fate != MIGRATION_TARGET) {
+            target->listened_ms = q_clock_mono_ms(); /* a request would prolong the pause */
+        } else if (target_source_has_ended(target)) {
+            target->view.peer_lost = true;
+        }
         switch (migration_target_next(&target->view)) {
         case MIGRATION_COMMIT:
             if (!migrate_commit(&target->migration, false, &failed)) {

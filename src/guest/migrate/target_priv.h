@@ -32,6 +32,7 @@ typedef struct {
     bool loading;        /* post-copy: the devices come, then it may run */
     Qmp *urgent;         /* post-copy: a monitor that answers while QEMU itself waits for memory */
     int64_t listened_ms; /* post-copy: when the source was asked last */
+    int64_t over_ms;     /* post-copy: since when the source has had nothing to send; 0: it has */
     int offers;          /* post-copy: of a socket for a new stream */
     const char *why;     /* (nullable): we gave it up */
     int given_up;        /* while QEMU was made ready, says the record (atomic) */
@@ -50,6 +51,10 @@ void target_wait_a_little(Target *target);
 
 /** target_try_run: resumes the VM once, if QEMU responds. Sets @target->runs. */
 void target_try_run(Target *target);
+
+/** target_source_has_ended: post-copy: whether no more data can come. After a reboot of the source,
+ *  QEMU keeps waiting on a connection that was never closed. */
+bool target_source_has_ended(Target *target);
 
 /** target_take_memory: the guest runs, and stands still wherever it needs memory that has not come
  *  yet. Returns: true when all is here, false when the rest is lost, and the guest with it */
