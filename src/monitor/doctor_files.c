@@ -204,6 +204,31 @@ is_ahead_of_cluster(const FileCheck *check, int64_t version)
     return text != NULL && version > corosync_text_version(text);
 }
 
+#define KEEP_EDIT                                                                                  \
+    "To keep the edit, make it in /etc/pve/corosync.conf too, with a config_version above that "   \
+    "node's. "
+#define COPY_CLUSTER_FILE "cp -b /etc/pve/corosync.conf /etc/corosync/"
+
+/* A reload affects all nodes, and would activate the edits that are prepared on the others. */
+static void
+report_local_edit(const FileCheck *check, const char *node, bool is_loaded)
+{
+    const char *remedy =
+        is_loaded ? KEEP_EDIT "To undo it, run on each node that has an edit: " COPY_CLUSTER_FILE
+                              ". Then run once: corosync-cfgtool -R. If Corosync cannot reload the "
+                              "file, restart it on that node: systemctl restart corosync"
+                  : KEEP_EDIT "To undo it, run on each node that has an edit: " COPY_CLUSTER_FILE;
+    JsonObject *row =
+        finding_add(check->doctor, FAULT, "corosync-edited", remedy,
+                    "%s, because an edit of " COROSYNC_CONF_FILE
+                    " has given node '%s' a higher config_version than the cluster's",
+                    is_loaded ? "Other nodes cannot rejoin after a reboot"
+                              : "A reboot or a reload of Corosync can split the cluster",
+                    node);
+
+    json_object_set_string_member(row, "node", node);
+}
+
 static void
 check_local_edits(const FileCheck *check, const char *text, const char *own)
 {
@@ -227,16 +252,9 @@ check_local_edits(const FileCheck *check, const char *text, const char *own)
         if (version <= corosync_conf_version(conf) || !is_ahead_of_cluster(check, version)) {
             continue;
         }
-        JsonObject *row = finding_add(
-            check->doctor, FAULT, "corosync-edited",
-            "To keep the edit, make it in /etc/pve/corosync.conf too, with a config_version above "
-            "that node's. To undo it, run on that node: "
-            "cp -b /etc/pve/corosync.conf /etc/corosync/ && corosync-cfgtool -R. If Corosync "
-            "cannot reload the file, restart it there: systemctl restart corosync",
-            "Other nodes cannot rejoin after a reboot, because an edit of " COROSYNC_CONF_FILE
-            " has given node '%s' a higher config_version than the cluster's",
-            member->name);
-        json_object_set_string_member(row, "node", member->name);
+        report_local_edit(check, member->name,
+                          cluster_maps_member_version(maps, member->id)
+                              > corosync_conf_version(conf));
     }
 }
 

@@ -48,6 +48,9 @@ on node3 cp /etc/pve/corosync.conf /etc/corosync/corosync.conf
 for node in node1 node2 node3; do on $node sed -i 's/config_version: .*/config_version: 700/' /etc/corosync/corosync.conf; done
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && during 75 runs_newest node2 && on node3 grep -q 'version: 700' /etc/corosync/corosync.conf
 ok "an edit that is not loaded is neither undone nor activated"
+is "$(on node1 pvecm delnode node9 --dry-run 1 2>&1)" "*no node can be removed*higher config_version*" "a removal is refused meanwhile"
+advice=$(on node1 pvecm doctor | grep -A 1 'can split the cluster')
+[[ $advice == *"on each node"* && $advice != *corosync-cfgtool* ]]; ok "the doctor advises no reload, which would activate the other edits"
 for node in node1 node2 node3; do on $node cp /etc/pve/corosync.conf /etc/corosync/corosync.conf; done
 
 # A starting Corosync exits while a member runs a higher version.

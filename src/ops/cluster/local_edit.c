@@ -101,31 +101,6 @@ local_edit_undo(CfsClient *cfs, const char *node, GError **error)
            || (corosync_file_install(COROSYNC_CONF_FILE, text, error) && reload(error));
 }
 
-/* Returns: (transfer none) (nullable): a member that would not load the next version of @conf.
- * @all: (out): no member would */
-static const char *
-find_edited(const CorosyncConf *conf, bool *all)
-{
-    g_autoptr(GArray) members = corosync_conf_nodes(conf);
-    g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
-    const char *edited = NULL;
-
-    *all = true;
-    for (guint i = 0; i < members->len; i++) {
-        const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
-
-        if (!cluster_maps_is_joined(maps, member->id)) {
-            continue;
-        }
-        if (cluster_maps_member_version(maps, member->id) > corosync_conf_version(conf) + 1) {
-            edited = member->name;
-        } else {
-            *all = false;
-        }
-    }
-    return edited;
-}
-
 static bool
 refuse(const char *what, const char *edited, GError **error)
 {
@@ -136,21 +111,41 @@ refuse(const char *what, const char *edited, GError **error)
                        what, edited);
 }
 
+/* The next version of @conf would not replace the host's file. */
+static bool
+is_own_file_ahead(const CorosyncConf *conf)
+{
+    g_autofree char *present = q_file_read_or_empty(COROSYNC_CONF_FILE);
+
+    return corosync_text_version(present) > corosync_conf_version(conf) + 1
+           && !corosync_file_is_committed(present)
+           && !g_str_has_prefix(present, COROSYNC_FALLBACK_MARK);
+}
+
 bool
 local_edit_check_join(CfsClient *cfs, GError **error)
 {
     g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, error);
-    bool all;
-    const char *edited = conf != NULL ? find_edited(conf, &all) : NULL;
 
-    return conf != NULL && (edited == NULL || refuse("join", edited, error));
+    if (conf == NULL) {
+        return false;
+    }
+    g_autoptr(GArray) members = corosync_conf_nodes(conf);
+    g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
+
+    for (guint i = 0; i < members->len; i++) {
+        const CorosyncNode *member = &g_array_index(members, CorosyncNode, i);
+
+        if (cluster_maps_is_joined(maps, member->id)
+            && cluster_maps_member_version(maps, member->id) > corosync_conf_version(conf) + 1) {
+            return refuse("join", member->name, error);
+        }
+    }
+    return !is_own_file_ahead(conf) || refuse("join", cfs_client_node(cfs), error);
 }
 
 bool
-local_edit_check_removal(const CorosyncConf *conf, GError **error)
+local_edit_check_removal(const CorosyncConf *conf, const char *own, GError **error)
 {
-    bool all;
-    const char *edited = find_edited(conf, &all);
-
-    return edited == NULL || !all || refuse("be removed", edited, error);
+    return !is_own_file_ahead(conf) || refuse("be removed", own, error);
 }
