@@ -369,18 +369,19 @@ node_to_spare(HaRound *round, const HaService *service)
                : -1;
 }
 
-/* Under `overcommit=0`: whether @service would take the room that a replicated VM of its node needs
- * on @node. In a shutdown, that VM is recovered only after its last replication run. */
+/* Under `overcommit=0`: whether @service would take the room that the replicated VMs of its node
+ * need on @node. In a shutdown, they are recovered only after their last replication run. */
 static bool
 displaces_replica(HaRound *round, const HaService *service, const char *node, double needed)
 {
     guint index = (guint)ha_usage_find(round->usage, node);
+    double awaited = 0;
     GHashTableIter iter;
     gpointer value;
 
     if (!round->world->datacenter->holds_for_memory || service->state != HA_STATE_RECOVERY)
         return false;
-    g_hash_table_iter_init(&iter, round->status->services); /* any: the order does not matter */
+    g_hash_table_iter_init(&iter, round->status->services); /* a sum of integers: in any order */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaService *other = value;
         const HaConfig *config = other != service && g_strcmp0(other->node, service->node) == 0
@@ -391,11 +392,9 @@ displaces_replica(HaRound *round, const HaService *service, const char *node, do
             || !ha_copies_allow(config->copies, ha_disks_home(config, other->node), node))
             continue;
         double bytes = round_memory_needed(round, other, index);
-        if (ha_usage_fits(round->usage, index, bytes)
-            && !ha_usage_fits(round->usage, index, bytes + needed))
-            return true;
+        awaited += ha_usage_fits(round->usage, index, bytes) ? bytes : 0;
     }
-    return false;
+    return awaited > 0 && !ha_usage_fits(round->usage, index, awaited + needed);
 }
 
 /* Step 8. @preferred is not empty. */

@@ -667,6 +667,36 @@ test_hold_spares_replica(void)
     g_assert_cmpstr(cluster_service(after, "vm:100")->node, ==, "node2");
 }
 
+/* Either replicated VM would fit on node2 beside the other VM, but not both. */
+static void
+test_hold_spares_two_replicas(void)
+{
+    static const char *const replicated[] = { "vm:100", "vm:103" };
+    g_autoptr(HaWorld) world = cluster_new(3, 7);
+
+    world->wall_s = 1000;
+    world->datacenter->holds_for_memory = true;
+    cluster_config(world, "vm:102")->max_mem = 10 * GIB;
+    cluster_config(world, "vm:106")->max_mem = 25 * GIB;
+    cluster_config(world, "vm:106")->order = 1;
+    for (size_t i = 0; i < G_N_ELEMENTS(replicated); i++) {
+        HaConfig *config = cluster_config(world, replicated[i]);
+
+        config->max_mem = 20 * GIB;
+        config->copies = ha_copies_new();
+        config->max_loss_s = 600;
+        ha_copies_add(config->copies, "node2", 990, 600);
+    }
+    g_autoptr(HaTrial) trial = ha_trial_new(world, &timing);
+    HaWorld *after = ha_trial_world(trial);
+    ha_trial_fail(trial, "node1");
+    g_assert_true(ha_trial_run(trial));
+    g_assert_cmpstr(cluster_service(after, "vm:106")->node, ==, "node3");
+    for (size_t i = 0; i < G_N_ELEMENTS(replicated); i++) {
+        g_assert_cmpstr(cluster_service(after, replicated[i])->node, ==, "node2");
+    }
+}
+
 static void
 test_hold_prevents_failback(void)
 {
@@ -809,6 +839,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/slow-disk", test_slow_disk);
     g_test_add_func("/ha/core/readiness/distant-witness", test_distant_witness);
     g_test_add_func("/ha/core/readiness/hold-spares-replica", test_hold_spares_replica);
+    g_test_add_func("/ha/core/readiness/hold-spares-two-replicas", test_hold_spares_two_replicas);
     g_test_add_func("/ha/core/readiness/overcommit", test_overcommit);
     g_test_add_func("/ha/core/readiness/hold", test_hold);
     g_test_add_func("/ha/core/readiness/hold-takes-no-older-replica",
