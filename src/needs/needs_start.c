@@ -243,6 +243,18 @@ check_conditions(GPtrArray *obstacles, const NeedList *list, const GuestNode *no
     }
 }
 
+void
+guest_obstacles_relax_args(GPtrArray *obstacles)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (obstacle->hook_resource != NULL && g_strcmp0(obstacle->key, "args") == 0) {
+            leave_to_hook(obstacle);
+        }
+    }
+}
+
 GPtrArray *
 guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live)
 {
@@ -268,12 +280,8 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
             }
         }
     }
-    for (guint i = 0; live && i < obstacles->len; i++) { /* likewise */
-        GuestObstacle *obstacle = obstacles->pdata[i];
-
-        if (obstacle->hook_resource != NULL && g_strcmp0(obstacle->key, "args") == 0) {
-            leave_to_hook(obstacle);
-        }
+    if (live) {
+        guest_obstacles_relax_args(obstacles);
     }
     return obstacles;
 }

@@ -33,7 +33,14 @@ on node1 ha-manager rules add node-affinity two --resources vm:102 --nodes node1
     within 120 ha_has_started node1 100 101 102 103 104
 ok "HA starts them" || exit
 
+hook writes '[ "$2" != pre-start ] || echo {} > /run/ignition'
+guest_create_idle node1 105 --virtio0 shared:0.004 --hookscript shared:snippets/writes > /dev/null && on node1 ha-manager add 105 --state stopped
+isnt "$(on node1 qm set 105 --args "${guest_idle[1]} -fw_cfg name=opt/a,file=/run/ignition" 2>&1)" "*not protected*" "a hook may write a file of args"
+on node1 ha-manager set 105 --state started && within 120 guest_runs_on 105 node1; ok "and does"
+soon 60 "*VM 105*/run/ignition*" "the verdict reports that the recovery depends on it" on node2 pvecm verdict
+
 lab power off node1
+within 120 guest_runs_on 105 node2 node3; ok "that VM is recovered"
 within 120 guest_runs_on 100 node2 && has_newest_write 100 node2; ok "a VM is recovered from the newest replica, where its hook creates the bridge"
 within 120 guest_runs_on 104 node2 && within 60 guest_runs_on 103 node2; ok "so is the partner of such a VM"
 within 180 guest_runs_on 101 node3 && has_newest_write 101 node3; ok "if the hook does not, the VM takes that data to a node with the bridge"
