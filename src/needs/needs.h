@@ -103,9 +103,6 @@ GPtrArray *guest_needs_check_start(const GuestNeeds *needs, const GuestNode *nod
 void guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char *home,
                            const GPtrArray *nodes);
 
-/** guest_obstacles_relax_args: the same only for the files of `args`, which hooks often write */
-void guest_obstacles_relax_args(GPtrArray *obstacles);
-
 typedef struct {
     const GuestNode *source;
     const char *targetstorage; /* (nullable): as guest_storage_there() takes it */

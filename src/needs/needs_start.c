@@ -96,6 +96,16 @@ obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char 
 
 /* ------------------------------------------------------------------ the host */
 
+static void
+leave_to_hook(GuestObstacle *obstacle)
+{
+    g_autofree char *cause = obstacle->text;
+
+    obstacle->kind = GUEST_OBSTACLE_NOTICE;
+    obstacle->text =
+        g_strdup_printf("%s, so the start fails unless the pre-start hook creates it", cause);
+}
+
 static GuestObstacle *
 check_resource(GPtrArray *obstacles, const Need *need, const GuestNode *node)
 {
@@ -107,17 +117,11 @@ check_resource(GPtrArray *obstacles, const Need *need, const GuestNode *node)
     GuestObstacle *obstacle =
         obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, need->key, "%s: %s", need->key, why);
     obstacle->hook_resource = need->hook_may_create ? need->resource : NULL;
+    /* Many hooks write these for each start, so a missing one is only a risk. */
+    if (need->hook_may_create && g_str_equal(need->key, "args")) {
+        leave_to_hook(obstacle);
+    }
     return obstacle;
-}
-
-static void
-leave_to_hook(GuestObstacle *obstacle)
-{
-    g_autofree char *cause = obstacle->text;
-
-    obstacle->kind = GUEST_OBSTACLE_NOTICE;
-    obstacle->text =
-        g_strdup_printf("%s, so the start fails unless the pre-start hook creates it", cause);
 }
 
 static void
@@ -243,18 +247,6 @@ check_conditions(GPtrArray *obstacles, const NeedList *list, const GuestNode *no
     }
 }
 
-void
-guest_obstacles_relax_args(GPtrArray *obstacles)
-{
-    for (guint i = 0; i < obstacles->len; i++) {
-        GuestObstacle *obstacle = obstacles->pdata[i];
-
-        if (obstacle->hook_resource != NULL && g_strcmp0(obstacle->key, "args") == 0) {
-            leave_to_hook(obstacle);
-        }
-    }
-}
-
 GPtrArray *
 guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live)
 {
@@ -279,9 +271,6 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
                 leave_to_hook(obstacle);
             }
         }
-    }
-    if (live) {
-        guest_obstacles_relax_args(obstacles);
     }
     return obstacles;
 }
@@ -576,7 +565,7 @@ guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char 
     for (guint i = 0; i < obstacles->len; i++) {
         GuestObstacle *obstacle = obstacles->pdata[i];
 
-        if (obstacle->hook_resource != NULL) {
+        if (obstacle->hook_resource != NULL && guest_obstacle_blocks(obstacle)) {
             leave_to_hook(obstacle);
         } else if (g_strcmp0(obstacle->key, "kvm") == 0 && accepts_emulation(needs, home, nodes)) {
             g_free(obstacle->text);

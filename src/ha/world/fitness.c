@@ -85,7 +85,7 @@ judge_home_resources(HaConfig *config, GPtrArray *obstacles, const GuestNode *no
     for (guint i = obstacles->len; i-- > 0;) {
         const GuestObstacle *obstacle = obstacles->pdata[i];
 
-        if (guest_obstacle_blocks(obstacle) && obstacle->hook_resource != NULL) {
+        if (obstacle->hook_resource != NULL) {
             g_free(config->left_to_hook);
             config->left_to_hook = g_strdup(obstacle->text);
         }

@@ -162,9 +162,8 @@ why_unprotected(const Cluster *cluster, const GuestFile *file, const GuestFile *
 {
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
     g_autofree char *lapses = why_replica_lapses(cluster, file, needs, node);
-
-    guest_obstacles_relax_args(obstacles);
     char *why = guest_obstacles_text(obstacles, true);
+
     if (why == NULL && before != NULL) {
         why = why_disk_is_new(before, needs, node);
     }
@@ -328,7 +327,6 @@ disabled_job_warning(const Cluster *cluster, uint32_t vmid, const GuestNeeds *ne
     }
     g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
-    guest_obstacles_relax_args(obstacles);
     g_autofree char *obstacle = guest_obstacles_text(obstacles, true);
     if (disks->len == 0 || obstacle != NULL) {
         return NULL;

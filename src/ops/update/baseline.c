@@ -62,13 +62,6 @@ typedef struct {
     bool before_hooks;  /* the VMs have yet to start */
 } HookRule;
 
-/* A reboot removes such a file, and the VM's next start writes it again. */
-static bool
-is_temporary(const char *resource)
-{
-    return q_matches("file /(run|var/run|tmp|dev/shm)/.*", resource);
-}
-
 static void
 remove_lacked(GPtrArray *obstacles, uint32_t vmid, const HookRule *rule)
 {
@@ -84,9 +77,7 @@ remove_lacked(GPtrArray *obstacles, uint32_t vmid, const HookRule *rule)
             json_object_set_boolean_member(q_json_object(rule->lacked, id), resource, TRUE);
         }
         JsonObject *lacked = q_json_object(rule->lacked, id);
-        if (resource != NULL
-            && (is_temporary(resource)
-                || (lacked != NULL && json_object_has_member(lacked, resource)))) {
+        if (resource != NULL && lacked != NULL && json_object_has_member(lacked, resource)) {
             g_ptr_array_remove_index(obstacles, i);
         }
     }

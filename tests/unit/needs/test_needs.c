@@ -225,9 +225,10 @@ static void
 test_created_by_hook(Fixture *fixture, gconstpointer data)
 {
     static const char *const created[] = {
-        HOOK "net0: virtio,bridge=vmbr1\n", HOOK "usb0: mapping=stick\n",
-        HOOK "scsi0: /dev/mapper/secret\n", HOOK "scsi0: /srv/a.raw,shared=1\n",
-        HOOK "args: -kernel /srv/a.raw\n",
+        HOOK "net0: virtio,bridge=vmbr1\n",
+        HOOK "usb0: mapping=stick\n",
+        HOOK "scsi0: /dev/mapper/secret\n",
+        HOOK "scsi0: /srv/a.raw,shared=1\n",
     };
     g_autoptr(GuestNode) third = guest_node_new("node3", fixture->storages, "{}", NULL);
     g_autoptr(GPtrArray) nodes = g_ptr_array_new();
@@ -242,6 +243,7 @@ test_created_by_hook(Fixture *fixture, gconstpointer data)
         assert_last_resort(nodes, target, created[i], NULL, "unless the pre-start hook");
         assert_last_resort(nodes, target, created[i] + strlen(HOOK), ": no ", NULL);
     }
+    assert_start(target, HOOK "args: -kernel /srv/a.raw\n", NULL, "unless the pre-start hook");
     assert_last_resort(nodes, target, HOOK "scsi0: /srv/a.raw\n", "no file", NULL);
     assert_last_resort(nodes, target, HOOK "scsi0: near:100/gone.raw\n", "no image", NULL);
 }
