@@ -35,7 +35,8 @@ network_unpack() {
 network_install() {
     # shellcheck disable=SC2016 # for the host
     on "$1" sh -ec 'for dir in sbin lib share; do mount -t overlay -o "lowerdir=$0/usr/$dir:/usr/$dir" overlay /usr/$dir; done
-        for dir in /etc/iproute2/rt_tables.d /var/tmp; do [ ! -d $dir ] || mount -t tmpfs none $dir; done
+        mkdir -p /var/tmp/network
+        for dir in /etc/iproute2/rt_tables.d /var/tmp/network; do [ ! -d $dir ] || mount -t tmpfs none $dir; done
         cd /etc/network; cp -a "$0"/etc/network/. .; rm -f if-*.d/resolved
         mkdir -p /run/network if-down.d
         for phase in pre-up up post-down; do install -D "$1/quorate-devices" if-$phase.d/00-quorate-devices; done
