@@ -644,43 +644,15 @@ test_hold_takes_no_older_replica(void)
     expect_down(world, "no node has 20.0 GiB of memory left");
 }
 
-/* The VM on shared storage comes first, and node2 has the better score. */
+/* VM @shared is recovered first, and node2 has the better score. @replicated: NULL-terminated */
 static void
-test_hold_spares_replica(void)
+expect_node2_spared(HaWorld *world, const char *shared, const char *const *replicated)
 {
-    g_autoptr(HaWorld) world = tight_cluster();
-    HaConfig *config = cluster_config(world, "vm:100");
-
     world->wall_s = 1000;
     world->datacenter->holds_for_memory = true;
-    cluster_config(world, "vm:102")->max_mem = 30 * GIB;
-    cluster_config(world, "vm:103")->order = 1;
-    config->copies = ha_copies_new();
-    config->max_loss_s = 600;
-    ha_copies_add(config->copies, "node2", 990, 600);
-
-    g_autoptr(HaTrial) trial = ha_trial_new(world, &timing);
-    HaWorld *after = ha_trial_world(trial);
-    ha_trial_fail(trial, "node1");
-    g_assert_true(ha_trial_run(trial));
-    g_assert_cmpstr(cluster_service(after, "vm:103")->node, ==, "node3");
-    g_assert_cmpstr(cluster_service(after, "vm:100")->node, ==, "node2");
-}
-
-/* Either replicated VM would fit on node2 beside the other VM, but not both. */
-static void
-test_hold_spares_two_replicas(void)
-{
-    static const char *const replicated[] = { "vm:100", "vm:103" };
-    g_autoptr(HaWorld) world = cluster_new(3, 7);
-
-    world->wall_s = 1000;
-    world->datacenter->holds_for_memory = true;
-    cluster_config(world, "vm:102")->max_mem = 10 * GIB;
-    cluster_config(world, "vm:106")->max_mem = 25 * GIB;
-    cluster_config(world, "vm:106")->order = 1;
-    for (size_t i = 0; i < G_N_ELEMENTS(replicated); i++) {
-        HaConfig *config = cluster_config(world, replicated[i]);
+    cluster_config(world, shared)->order = 1;
+    for (const char *const *sid = replicated; *sid != NULL; sid++) {
+        HaConfig *config = cluster_config(world, *sid);
 
         config->max_mem = 20 * GIB;
         config->copies = ha_copies_new();
@@ -691,10 +663,30 @@ test_hold_spares_two_replicas(void)
     HaWorld *after = ha_trial_world(trial);
     ha_trial_fail(trial, "node1");
     g_assert_true(ha_trial_run(trial));
-    g_assert_cmpstr(cluster_service(after, "vm:106")->node, ==, "node3");
-    for (size_t i = 0; i < G_N_ELEMENTS(replicated); i++) {
-        g_assert_cmpstr(cluster_service(after, replicated[i])->node, ==, "node2");
+    g_assert_cmpstr(cluster_service(after, shared)->node, ==, "node3");
+    for (const char *const *sid = replicated; *sid != NULL; sid++) {
+        g_assert_cmpstr(cluster_service(after, *sid)->node, ==, "node2");
     }
+}
+
+static void
+test_hold_spares_replica(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    cluster_config(world, "vm:102")->max_mem = 30 * GIB;
+    expect_node2_spared(world, "vm:103", (const char *const[]){ "vm:100", NULL });
+}
+
+/* Either replicated VM would fit on node2 beside the other VM, but not both. */
+static void
+test_hold_spares_two_replicas(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 7);
+
+    cluster_config(world, "vm:102")->max_mem = 10 * GIB;
+    cluster_config(world, "vm:106")->max_mem = 25 * GIB;
+    expect_node2_spared(world, "vm:106", (const char *const[]){ "vm:100", "vm:103", NULL });
 }
 
 static void
