@@ -11,6 +11,7 @@ add_entry 9 && within 60 runs_newest node2 &&
     within 60 lab_says "*given node 'node2' a higher*" on node1 pvecm doctor
 ok "a node runs a local edit of corosync.conf" || exit
 is "$(add_entry 8 2>&1)" "*no node can join*node 'node2'*pvecm doctor*" "a join is refused, and names that node"
+is "$(on node2 pvecm delnode node9 --force 1 2>&1)" "*no node can be removed*pvecm doctor*" "that node refuses a removal, also by force"
 power_off_node3 && on node2 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 60 on node1 pvecm delnode node9
 ok "a node is removed while another is off" || exit
 within 90 runs_newest node2; ok "the edit is undone"

@@ -405,7 +405,7 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
                            "without node '%s' the cluster would have no quorum: start or delete "
                            "any offline nodes first",
                            node->name);
-    if ((!args->force && !is_last && !local_edit_check_removal(conf, ops->node, error))
+    if ((!is_last && !local_edit_check_removal(conf, ops->node, error))
         || !check_no_old_member_is_offline(ops, cfs, node->name, args->force, error))
         return false;
     if (guests)
