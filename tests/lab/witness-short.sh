@@ -39,3 +39,15 @@ soon 60 "*has granted quorum to other nodes*" "the witness refuses node2, which 
 lab power on node1
 soon 60 node1 "node2 gets the write when node1 returns" on node2 cat /etc/pve/probe
 same "$(lab history --overlaps)" "" "the VM never ran twice"
+
+# As if node2 had been replaced. Its quorate-apid would stop Corosync.
+within 60 writes node2 && lab daemon stop node2 apid &&
+    on node1 sh -c 'cat /proc/sys/kernel/random/uuid >> /etc/pve/nodes/node2/priv/hosts' && within 60 eval '! writes node2 2> /dev/null'
+ok "a replaced host accepts no write" || exit
+lab power off node1
+within 60 on node2 sh -c 'corosync-quorumtool -s | grep -qx "Nodes: *1"' &&
+    during 5 eval '! writes node2 2> /dev/null'; ok "nor does it get quorum from the witness"
+is "$(on node2 pvecm status 2>&1)" "*another host has replaced this one*" "and it says why"
+lab power off node2
+lab power on node1
+within 60 writes node1; ok "the witness still grants quorum to the other node"

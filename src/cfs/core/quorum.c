@@ -58,6 +58,10 @@ judge_quorum(Replica *r, char **why)
     const Config *config = replica_config(r);
     bool patient = r->now.mono_ms < epoch_forming_end_ms(r);
 
+    if (r->is_replaced) {
+        *why = g_strdup("another host has replaced this one");
+        return QUORUM_NO;
+    }
     if (!r->in_view) {
         *why = g_strdup("not connected to the cluster (corosync)");
         return QUORUM_NO;

@@ -276,7 +276,7 @@ bool
 replica_follows(const Replica *r)
 {
     return r->plan != NULL && r->plan->open && r->plan->installed && r->visible_known && !r->alone
-           && (r->flag || r->plan->half != NULL);
+           && !r->is_replaced && (r->flag || r->plan->half != NULL);
 }
 
 Member *
@@ -530,6 +530,10 @@ take_input(Replica *r, const ReplicaInput *input)
         break;
     case REPLICA_FLAG:
         r->flag = input->flag;
+        epoch_quorum(r);
+        break;
+    case REPLICA_REPLACED:
+        r->is_replaced = input->flag;
         epoch_quorum(r);
         break;
     case REPLICA_REQUEST:

@@ -77,6 +77,7 @@ typedef enum {
     REPLICA_MESSAGE,   /* delivered by the main group, own ones too */
     REPLICA_BULK,      /* delivered by the bulk group, own ones too */
     REPLICA_FLAG,      /* votequorum's flag; starts as "forbidden" in a cluster (S1) */
+    REPLICA_REPLACED,  /* whether another host has taken this node's place: no quorum then */
     REPLICA_REQUEST,   /* an update */
     REPLICA_LEASE,     /* a call about a lease */
     REPLICA_CANCEL,    /* time is up, or interrupted: answered at once, UNKNOWN or CANCELLED */
@@ -100,7 +101,7 @@ typedef struct {
             const void *data;
             size_t length;
         } message; /* MESSAGE, BULK */
-        bool flag; /* true: quorate */
+        bool flag; /* FLAG: quorate; REPLACED: replaced */
         struct {
             uint64_t client; /* cookies of the host, returned with the answer */
             uint64_t id;

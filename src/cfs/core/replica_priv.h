@@ -354,6 +354,7 @@ struct Replica {
     int64_t reform_ms;    /* when we last asked for another plan */
     Plan *plan;
     bool flag; /* votequorum's */
+    bool is_replaced;
     QuorumState quorum;
     char *why;
     int64_t no_majority_ms; /* since when; 0: there is one */

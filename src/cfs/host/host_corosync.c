@@ -65,20 +65,10 @@ on_bulk_lost(gpointer data)
 }
 
 static void
-feed_flag(CfsHost *host)
-{
-    cfs_host_feed(host, &(ReplicaInput){ .kind = REPLICA_FLAG,
-                                         .flag = host->has_flag && !host->is_replaced });
-}
-
-static void
 on_flag(bool quorate, gpointer data)
 {
-    CfsHost *host = data;
-
-    partial_partition_quorum(host->partial_partition, quorate);
-    host->has_flag = quorate;
-    feed_flag(host);
+    partial_partition_quorum(((CfsHost *)data)->partial_partition, quorate);
+    cfs_host_feed(data, &(ReplicaInput){ .kind = REPLICA_FLAG, .flag = quorate });
 }
 
 /* quorate-apid then stops Corosync. Until it has, no client may act as the node. */
@@ -105,7 +95,7 @@ cfs_host_follow_hosts(CfsHost *host)
     host->judged_hosts = g_bytes_ref(entry->data);
     if (is_replaced != host->is_replaced) {
         host->is_replaced = is_replaced;
-        feed_flag(host);
+        cfs_host_feed(host, &(ReplicaInput){ .kind = REPLICA_REPLACED, .flag = is_replaced });
     }
 }
 

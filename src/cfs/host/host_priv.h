@@ -47,8 +47,7 @@ struct CfsHost {
     LinkGuard *link_guard;
     PartialPartition *partial_partition;
     guint follow_source;
-    bool has_flag;              /* votequorum's */
-    bool is_replaced;           /* by another host, so the flag does not count */
+    bool is_replaced;           /* by another host */
     GBytes *judged_hosts;       /* (nullable): the list of hosts that is_replaced follows from */
     GCancellable *witness_task; /* of all questions to the witness; NULL: none was asked */
     char *witness_said;         /* as last told; NULL: nothing amiss */

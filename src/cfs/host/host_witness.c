@@ -218,11 +218,13 @@ cfs_host_ask_witness(CfsHost *host, const ReplicaEffect *effect)
     g_task_set_task_data(task, asked, asked_free);
     asked->serial = effect->witness.serial;
     asked->question = question_of(effect);
-    asked->identity = tree != NULL ? identity_of(tree, host->node) : NULL;
+    /* A grant to a replaced host would keep the other half from getting one. */
+    asked->identity = tree != NULL && !host->is_replaced ? identity_of(tree, host->node) : NULL;
     if (asked->identity == NULL) {
         asked->text = g_strdup_printf("cannot be contacted: %s",
-                                      tree == NULL ? WITNESS_FILE " does not name it"
-                                                   : "this node has no certificate");
+                                      host->is_replaced ? "another host has replaced this one"
+                                      : tree == NULL    ? WITNESS_FILE " does not name it"
+                                                        : "this node has no certificate");
         g_idle_add_full(G_PRIORITY_DEFAULT, on_unconfigured, g_object_ref(task), g_object_unref);
         return;
     }
