@@ -16,6 +16,7 @@ foreach phase : ['pre-up', 'up', 'post-down'] # the name sorts before the hooks 
     install_dir: get_option('sysconfdir') / 'network' / 'if-' + phase + '.d')
 endforeach
 install_data('quorate.conf', install_dir: get_option('sysconfdir') / 'quorate')
+install_data('multipath/quorate.conf', install_dir: get_option('sysconfdir') / 'multipath' / 'conf.d')
 install_data('logrotate', rename: 'quorate', install_dir: get_option('sysconfdir') / 'logrotate.d')
 install_data('prometheus/quorate.rules.yml', install_dir: get_option('datadir') / 'quorate' / 'prometheus')
 install_data('softdog/modules-load.conf', 'softdog/sysctl.conf',

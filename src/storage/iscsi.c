@@ -208,25 +208,53 @@ read_wwids(const QSection *section, int lun, GError **error)
                : NULL;
 }
 
-GPtrArray *
-iscsi_volume_wwids(StorageSet *set, const char *volid, GError **error)
+/* Returns: (nullable): the storage of @volid, if that is a LUN */
+static const QSection *
+find_lun(StorageSet *set, const char *volid, guint64 *lun)
 {
     g_auto(GStrv) parts = g_strsplit(volid, ":", 2);
     const QSection *section =
         g_strv_length(parts) == 2 ? storage_set_section(set, parts[0], NULL) : NULL;
-    guint64 lun = 0;
-    bool is_lun = section != NULL && g_str_has_prefix(q_section_type(section), "iscsi")
-                  && parse_lun(section, parts[1], &lun, NULL);
-    char *named = is_lun ? iscsi_text_volume_wwid(parts[1]) : NULL;
 
-    if (is_lun && named == NULL) {
-        return read_wwids(section, (int)lun, error);
+    return section != NULL && g_str_has_prefix(q_section_type(section), "iscsi")
+                   && parse_lun(section, parts[1], lun, NULL)
+               ? section
+               : NULL;
+}
+
+GPtrArray *
+iscsi_volume_current_wwids(StorageSet *set, const char *volid, GError **error)
+{
+    guint64 lun = 0;
+    const QSection *section = find_lun(set, volid, &lun);
+
+    return section != NULL ? read_wwids(section, (int)lun, error)
+                           : g_ptr_array_new_with_free_func(g_free);
+}
+
+GPtrArray *
+iscsi_volume_wwids(StorageSet *set, const char *volid, GError **error)
+{
+    guint64 lun = 0;
+    char *named =
+        find_lun(set, volid, &lun) != NULL ? iscsi_text_volume_wwid(strchr(volid, ':') + 1) : NULL;
+
+    if (named == NULL) {
+        return iscsi_volume_current_wwids(set, volid, error);
     }
     GPtrArray *wwids = g_ptr_array_new_with_free_func(g_free);
-    if (named != NULL) {
-        g_ptr_array_add(wwids, named);
-    }
+    g_ptr_array_add(wwids, named);
     return wwids;
+}
+
+bool
+iscsi_volume_is_direct(StorageSet *set, const char *volid)
+{
+    guint64 lun = 0;
+    const QSection *section = find_lun(set, volid, &lun);
+    g_autofree char *wwid = section != NULL ? device_wwid(section, strchr(volid, ':') + 1) : NULL;
+
+    return section != NULL && wwid == NULL;
 }
 
 /* The number of a LUN can be given to another disk. */

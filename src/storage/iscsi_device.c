@@ -1,16 +1,12 @@
 #include "storage/iscsi_device.h"
-#include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
-#include <scsi/sg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 #include "storage/command.h"
-#include "storage/core/iscsi_text.h"
 #include "storage/disk.h"
 #include "storage/iscsi_session.h"
+#include "storage/scsi_disk.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -18,13 +14,7 @@
 #define MULTIPATH_LINK "/dev/disk/by-id/dm-uuid-mpath-"
 #define SINGLE_LINK "/dev/disk/by-id/scsi-"
 
-enum {
-    PAGE_BYTES = 1024,
-    PAGE_MAX_BYTES = 65540,
-    INQUIRY_MS = 5000,
-    APPEAR_MS = 10000,
-    POLL_MS = 200
-};
+enum { INQUIRY_MS = 5000, APPEAR_MS = 10000, POLL_MS = 200 };
 
 /* ------------------------------------------------------------------ one path, such as "sdb" */
 
@@ -42,96 +32,12 @@ read_attribute(const char *device, const char *name)
     return g_strchomp(q_file_read_or_empty(path));
 }
 
-static void
-write_sysfs(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-
-    if (fd < 0 || write(fd, text, strlen(text)) < 0) {
-        q_debug("cannot write to %s: %s", path, g_strerror(errno));
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
-}
-
-static void
-trigger(const char *device, const char *name)
-{
-    g_autofree char *path = attribute_path(device, name);
-
-    write_sysfs(path, "1");
-}
-
 static uint64_t
 size_of(const char *device)
 {
     g_autofree char *sectors = read_attribute(device, "size");
 
     return g_ascii_strtoull(sectors, NULL, 10) * 512;
-}
-
-static GPtrArray *
-scanned_wwids(const char *device)
-{
-    g_autofree char *path = attribute_path(device, "device/vpd_pg83");
-    size_t length = 0;
-    g_autofree char *page = q_file_read(path, PAGE_MAX_BYTES, &length, NULL);
-
-    return iscsi_text_wwids((const unsigned char *)page, page != NULL ? length : 0);
-}
-
-/* (nullable): NULL if the target does not respond. A LUN that it has removed has no WWID. */
-static GPtrArray *
-current_wwids(const char *path)
-{
-    enum { INQUIRY = 0x12, EVPD = 1, IDENTIFICATION = 0x83, NOT_CONNECTED = 0xe0 };
-    unsigned char command[] = { INQUIRY, EVPD, IDENTIFICATION, PAGE_BYTES >> 8, 0, 0 };
-    unsigned char page[PAGE_BYTES] = { 0 };
-    sg_io_hdr_t request = { .interface_id = 'S',
-                            .dxfer_direction = SG_DXFER_FROM_DEV,
-                            .cmd_len = sizeof command,
-                            .cmdp = command,
-                            .dxfer_len = sizeof page,
-                            .dxferp = page,
-                            .timeout = INQUIRY_MS };
-    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    bool answered = fd >= 0 && ioctl(fd, SG_IO, &request) == 0 && request.host_status == 0;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    bool has_page = request.status == 0 && (page[0] & NOT_CONNECTED) == 0;
-    return answered && (request.masked_status <= 1) /* GOOD or CHECK CONDITION */
-               ? iscsi_text_wwids(page, has_page ? sizeof page : 0)
-               : NULL;
-}
-
-static bool
-has_wwid(GPtrArray *wwids, const char *wwid)
-{
-    return wwids != NULL && g_ptr_array_find_with_equal_func(wwids, wwid, g_str_equal, NULL);
-}
-
-/* Removes a device whose LUN number now means another disk. A process that has it open gets
- * errors from then on, and multipathd drops the path. Returns: whether @device can be used */
-static bool
-verify(const char *device)
-{
-    g_autofree char *path = g_strconcat("/dev/", device, NULL);
-    g_autoptr(GPtrArray) scanned = scanned_wwids(device);
-    g_autoptr(GPtrArray) current = current_wwids(path);
-
-    if (current == NULL || (scanned->len > 0 && current->len == 0)) {
-        return false;
-    }
-    if (current->len > 0 && !has_wwid(scanned, current->pdata[0])) {
-        q_warn("removing %s: its LUN is another disk now (WWID %s)", path,
-               (char *)current->pdata[0]);
-        trigger(device, "device/delete");
-        return false;
-    }
-    return true;
 }
 
 /* ------------------------------------------------------------------ the paths of a target */
@@ -168,9 +74,10 @@ find_devices(const char *target, const char *wwid)
 
     for (guint i = 0; i < paths->len; i++) {
         const char *device = strrchr(paths->pdata[i], '/') + 1;
-        g_autoptr(GPtrArray) scanned = scanned_wwids(device);
+        g_autoptr(GPtrArray) scanned = scsi_disk_scanned_wwids(device);
 
-        if ((wwid == NULL || has_wwid(scanned, wwid)) && verify(device)) {
+        if ((wwid == NULL || scsi_wwids_contain(scanned, wwid))
+            && scsi_disk_verify(device, INQUIRY_MS) == SCSI_DISK_SAME) {
             g_ptr_array_add(devices, g_strdup(device));
         }
     }
@@ -185,7 +92,7 @@ rescan(const char *target)
 
     g_ptr_array_unref(find_devices(target, NULL));
     for (guint i = 0; i < hosts->len; i++) {
-        write_sysfs(hosts->pdata[i], "- - -");
+        scsi_host_scan(hosts->pdata[i]);
     }
     disk_settle();
 }
@@ -206,7 +113,7 @@ volume_name(const char *device)
     g_autofree char *address = g_file_read_link(path, NULL); /* "../../../HOST:CHANNEL:ID:LUN" */
     const char *colon = address != NULL ? strrchr(address, ':') : NULL;
     const char *lun = colon != NULL ? colon + 1 : "0";
-    g_autoptr(GPtrArray) wwids = scanned_wwids(device);
+    g_autoptr(GPtrArray) wwids = scsi_disk_scanned_wwids(device);
 
     return wwids->len > 0 ? g_strdup_printf("0.0.%s.scsi-%s", lun, (char *)wwids->pdata[0])
                           : g_strdup_printf("0.0.%s.lun%s", lun, lun);
@@ -226,7 +133,7 @@ iscsi_device_list(const char *target)
         if (!g_hash_table_contains(seen, name)) {
             IscsiLun *lun = g_new0(IscsiLun, 1);
 
-            trigger(devices->pdata[i], "device/rescan");
+            scsi_disk_trigger(devices->pdata[i], "device/rescan");
             *lun = (IscsiLun){ g_steal_pointer(&name), size_of(devices->pdata[i]) };
             g_hash_table_add(seen, lun->name);
             g_ptr_array_add(luns, lun);
@@ -292,7 +199,7 @@ iscsi_device_open(const char *target, const char *wwid, uint64_t *size_bytes, GE
                            wwid);
     }
     for (guint i = 0; i < devices->len; i++) {
-        trigger(devices->pdata[i], "device/rescan"); /* its size */
+        scsi_disk_trigger(devices->pdata[i], "device/rescan"); /* its size */
     }
     disk_settle();
     update_map(wwid, devices->pdata[0]);
@@ -302,9 +209,9 @@ iscsi_device_open(const char *target, const char *wwid, uint64_t *size_bytes, GE
     /* A multipath device gets a new path a moment after udev has announced it. */
     for (end_ms = q_clock_mono_ms() + APPEAR_MS;; g_usleep(POLL_MS * 1000UL)) {
         g_autofree char *path = iscsi_device_path(wwid);
-        g_autoptr(GPtrArray) current = current_wwids(path);
+        g_autoptr(GPtrArray) current = scsi_disk_current_wwids(path, INQUIRY_MS);
 
-        if (has_wwid(current, wwid)) {
+        if (scsi_wwids_contain(current, wwid)) {
             return true;
         }
         if (q_clock_mono_ms() >= end_ms) {

@@ -58,7 +58,23 @@ if has iscsi; then
     n qm stop 100 && unmap_lun 1 && unmap_lun 2 && map_lun 1 2 && map_lun 2 1
     within 300 is_active node1 san && n qm start 100 && counter_advances storage /srv/aaaa 2; ok "the VM finds its renumbered LUN"
     on storage cmp -n $((16 << 20)) /srv/bbbb /dev/zero; ok "the disk with its old number is untouched"
-    n qm stop 100
+    untouched() { on storage cmp -n $((16 << 20)) /srv/bbbb /dev/zero; }
+    qmp_status() { n qm status 100 --verbose 1 | sed -n 's/^qmpstatus: //p'; }
+    # As an administrator would: the VM has lost its LUN before the number goes to the other disk.
+    swap_luns() { unmap_lun "$1" && unmap_lun "$2" && within 900 lab_says io-error qmp_status && map_lun "$1" 2 && map_lun "$2" 1; } # OLD NEW
+    swap_luns 2 1;                              ok "its LUN is renumbered while it runs"
+    within 1800 lab_says running qmp_status && counter_advances storage /srv/aaaa 2; ok "it finds its disk again, in the same boot"
+    untouched;                                  ok "and has not written to the other one"
+
+    n qm stop 100 && n multipath -f "${first##*scsi-}" && n systemctl stop multipathd.socket multipathd && n qm start 100 &&
+        counter_advances storage /srv/aaaa 3
+    is "$(n pvesm path "$first")" "/dev/disk/by-id/scsi-3*" "without multipath, it uses one path"
+    swap_luns 1 2;                              ok "its LUN is renumbered again"
+    is "$(n qm resume 100 2>&1)" "*stop the VM and start it again*" "it cannot continue, and a resume says why"
+    soon 600 "*VM 100 is paused*stop the VM and start it again*" "so does the doctor" n sh -c 'pvecm doctor || true'
+    untouched;                                  ok "the other disk is untouched"
+    n qm stop 100 && n qm start 100 && counter_advances storage /srv/aaaa 4; ok "after a restart it has its own"
+    n qm stop 100 && n systemctl start multipathd
     within 300 is_active node1 group && counter_create node1 101 group && n qm start 101 &&
         counter_advances node1 /dev/group/vm-101-disk-0 1; ok "a VM runs on the volume group"
     n qm stop 101 && n qm destroy 101 > /dev/null

@@ -86,6 +86,22 @@ mark_corrupt(GPtrArray *pauses, JsonObject *drives)
     }
 }
 
+static void
+mark_lun_faults(GPtrArray *pauses, JsonObject *reasons)
+{
+    for (guint i = 0; reasons != NULL && i < pauses->len; i++) {
+        GuestPause *pause = pauses->pdata[i];
+        g_autofree char *vmid = g_strdup_printf("%u", pause->vmid);
+        const char *reason = q_json_string(reasons, vmid, NULL);
+
+        if (reason != NULL && !pause->is_by_ha && q_is_word_of("paused io-error", pause->state)) {
+            g_free(pause->cause);
+            pause->cause = g_strdup(reason);
+            pause->is_fault = pause->has_lun_fault = true;
+        }
+    }
+}
+
 static int
 compare_pauses(gconstpointer a, gconstpointer b)
 {
@@ -109,6 +125,7 @@ guest_pauses_parse(const char *text)
                                   errors != NULL ? q_json_string(errors, vmid->data, NULL) : NULL));
     }
     mark_suspended(pauses, value != NULL ? q_json_array(value, "suspended") : NULL);
+    mark_lun_faults(pauses, value != NULL ? q_json_object(value, "luns") : NULL);
     mark_corrupt(pauses, value != NULL ? q_json_object(value, "corrupt") : NULL);
     g_ptr_array_sort(pauses, compare_pauses);
     return pauses;

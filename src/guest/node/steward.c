@@ -7,6 +7,7 @@
 #include "guest/migrate/migrate.h"
 #include "guest/node/ballooning.h"
 #include "guest/node/corrupt_disk.h"
+#include "guest/node/lun_watch.h"
 #include "guest/node/onboot.h"
 #include "guest/node/paused.h"
 #include "guest/node/post_stop.h"
@@ -29,13 +30,15 @@ struct GuestSteward {
     GuestWatchFunc notify;
     gpointer data;
     CfsClient *cfs; /* to hear of quorum, and to tell who stands still */
-    guint round_source, soon_source, still_source, balloon_source;
+    guint round_source, soon_source, still_source, balloon_source, lun_source;
     bool busy, again;    /* a look is under way; another one is wanted after it */
     bool boots;          /* guests are started with the node, which takes as long as they ask for */
     bool deletes;        /* leftover volumes are being deleted */
     bool balloons;       /* a round of ballooning is under way */
+    bool checks_luns;    /* so is a round over the LUNs */
     bool halted;         /* the last published status listed paused VMs */
     int refs;            /* the daemon, and what is under way */
+    JsonObject *luns;    /* as guest_lun_round() */
     JsonObject *corrupt; /* as guest_find_corrupt_disks(); unchanged while it is busy */
     JsonObject *next_corrupt;   /* belongs to the thread while it is busy */
     bool corrupt_is_incomplete; /* likewise */
@@ -48,6 +51,7 @@ steward_unref(GuestSteward *steward)
     if (--steward->refs == 0) {
         g_free(steward->program);
         json_object_unref(steward->corrupt);
+        json_object_unref(steward->luns);
         g_free(steward);
     }
 }
@@ -333,6 +337,52 @@ look_at_balloons(gpointer data)
 }
 
 static void
+check_luns(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
+
+    g_task_return_pointer(task, cfs != NULL ? guest_lun_round(cfs) : NULL,
+                          cfs != NULL ? (GDestroyNotify)json_object_unref : NULL);
+}
+
+static void
+checked_luns(GObject *source, GAsyncResult *result, gpointer data)
+{
+    GuestSteward *steward = data;
+    g_autoptr(JsonObject) luns = g_task_propagate_pointer(G_TASK(result), NULL);
+
+    steward->checks_luns = false;
+    if (luns != NULL && steward->watch != NULL && !json_object_equal(luns, steward->luns)) {
+        g_autoptr(GList) vmids = json_object_get_members(luns);
+
+        for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+            if (!json_object_has_member(steward->luns, vmid->data)) {
+                q_warn("VM %s: %s", (char *)vmid->data, q_json_string(luns, vmid->data, ""));
+            }
+        }
+        json_object_unref(steward->luns);
+        steward->luns = json_object_ref(luns);
+        tell_halted(steward);
+    }
+    steward_unref(steward);
+}
+
+static gboolean
+look_at_luns(gpointer data)
+{
+    GuestSteward *steward = data;
+
+    if (!steward->checks_luns) {
+        steward->checks_luns = true;
+        steward->refs++;
+        g_autoptr(GTask) task = g_task_new(NULL, NULL, checked_luns, steward);
+        g_task_set_task_data(task, g_strdup(steward->program), g_free);
+        g_task_run_in_thread(task, check_luns);
+    }
+    return G_SOURCE_CONTINUE;
+}
+
+static void
 on_told(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
     /* What was lost with the connection is told again when it is made anew. */
@@ -354,6 +404,7 @@ tell_halted(GuestSteward *steward)
     json_object_set_object_member(value, "errors", guest_watch_io_errors(steward->watch));
     json_object_set_array_member(value, "suspended", guest_watch_suspended(steward->watch));
     json_object_set_object_member(value, "corrupt", json_object_ref(steward->corrupt));
+    json_object_set_object_member(value, "luns", json_object_ref(steward->luns));
     g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);
@@ -422,6 +473,7 @@ guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWat
     steward->data = data;
     steward->refs = 1;
     steward->corrupt = json_object_new();
+    steward->luns = json_object_new();
     static const char *const prefixes[] = { IMPORT_STATE_FILE, NULL };
     steward->watch = guest_watch_new(on_event, steward);
     steward->cfs = cfs_client_new_async(program, on_connected, NULL, steward);
@@ -430,6 +482,7 @@ guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWat
     steward->round_source = g_timeout_add_seconds(ROUND_S, look_again, steward);
     steward->still_source = g_timeout_add_seconds(STILL_S, look_at_still, steward);
     steward->balloon_source = g_timeout_add_seconds(GUEST_BALLOONING_S, look_at_balloons, steward);
+    steward->lun_source = g_timeout_add_seconds(GUEST_LUN_ROUND_S, look_at_luns, steward);
     return steward;
 }
 
@@ -447,6 +500,7 @@ guest_steward_free(GuestSteward *steward)
         g_clear_handle_id(&steward->soon_source, g_source_remove);
         g_clear_handle_id(&steward->still_source, g_source_remove);
         g_clear_handle_id(&steward->balloon_source, g_source_remove);
+        g_clear_handle_id(&steward->lun_source, g_source_remove);
         g_clear_pointer(&steward->watch, guest_watch_free);
         g_clear_pointer(&steward->cfs, cfs_client_free);
         steward_unref(steward);

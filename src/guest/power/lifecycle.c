@@ -15,9 +15,11 @@
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/kill_mark.h"
+#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/luns.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
 
@@ -441,8 +443,10 @@ guest_reset(const GuestCall *call, GError **error)
     Effect reset = { EFFECT_RESET,
                      .subject = g_strcmp0(before, "paused") == 0 ? before : "running" };
 
-    return before != NULL && operation_record(call->vmid, &reset, error)
-           && tell_qemu(call, "system_reset", error)
+    return before != NULL
+           && (g_str_equal(before, "running") || g_str_equal(before, "paused")
+               || guest_luns_check(call, before, error))
+           && operation_record(call->vmid, &reset, error) && tell_qemu(call, "system_reset", error)
            && operation_undo(call->vmid, EFFECT_RESET, NULL, error);
 }
 
@@ -484,10 +488,13 @@ guest_resume(const GuestCall *call, GError **error)
     g_autofree char *status = guest_qmp_status(call->vmid, NULL);
 
     if (g_strcmp0(status, "running") == 0) {
+        lun_fault_note_pause(call->vmid, false);
         return true;
     }
     g_autoptr(Operation) operation =
-        restore_task_remount(call, error) ? begin_pause(call, error) : NULL;
+        guest_luns_check(call, status, error) && restore_task_remount(call, error)
+            ? begin_pause(call, error)
+            : NULL;
     if (operation == NULL) {
         return false;
     }
@@ -496,8 +503,12 @@ guest_resume(const GuestCall *call, GError **error)
     if (g_strcmp0(status, "suspended") == 0) {
         return tell_qemu(call, "system_wakeup", error);
     }
-    return (g_strcmp0(status, "shutdown") != 0 || tell_qemu(call, "system_reset", error))
-           && tell_qemu(call, "cont", error);
+    if ((g_strcmp0(status, "shutdown") == 0 && !tell_qemu(call, "system_reset", error))
+        || !tell_qemu(call, "cont", error)) {
+        return false;
+    }
+    lun_fault_note_pause(call->vmid, false);
+    return true;
 }
 
 bool

@@ -31,6 +31,7 @@
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/image_locks.h"
+#include "guest/volume/luns.h"
 #include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
 #include "storage/state.h"
@@ -422,6 +423,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     if (*said != '\0') {
         guest_say(call, "%s", said);
     }
+    guest_luns_record(call, section);
     return nfs_writes_record(call->vmid, error);
 }
 

@@ -5,6 +5,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/qemu/corrupt.h"
+#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/qmp.h"
 
 enum { INPUT_MAX_BYTES = 4 << 20 };
@@ -156,7 +157,8 @@ take_status(QmpFence *fence, JsonObject *status)
     if (strcmp(fence->state.status, "running") != 0) {
         /* A VM that stopped for an I/O error repeats the request when it continues. */
         fence->state.was_paused =
-            !fence->owes_continue && strcmp(fence->state.status, "io-error") != 0;
+            (!fence->owes_continue && strcmp(fence->state.status, "io-error") != 0)
+            || !lun_fault_check(fence->vmid, NULL);
         if (corrupt_is_logged(fence->vmid)) {
             fence->state.io_error = true; /* the query could crash QEMU */
         } else {

@@ -1,0 +1,71 @@
+#include "guest/node/lun_watch.h"
+#include "guest/effects.h"
+#include "guest/power/lifecycle.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/lun_fault.h"
+#include "guest/qemu/process.h"
+#include "guest/qemu/qmp.h"
+#include "guest/volume/luns.h"
+#include "storage/san_device.h"
+#include "sys/log.h"
+
+static bool
+pause_if_running(const GuestCall *call, GError **error)
+{
+    g_autofree char *status = guest_qmp_status(call->vmid, error);
+
+    if (g_strcmp0(status, "running") != 0) {
+        return status != NULL;
+    }
+    lun_fault_note_pause(call->vmid, true);
+    return guest_pause(call, error);
+}
+
+/* Returns: (transfer full) (nullable): the fault of a LUN for which QEMU is the initiator */
+static char *
+follow_direct_luns(const GuestCall *call)
+{
+    g_autoptr(GError) error = NULL;
+
+    guest_luns_compare(call, NULL);
+    char *reason = lun_fault_read(call->vmid);
+    if ((reason != NULL || lun_fault_has_paused(call->vmid)) && !guest_is_frozen(call->vmid)
+        && !(reason != NULL ? pause_if_running(call, &error) : guest_resume(call, &error))) {
+        q_warn("cannot %s VM %u after a change of its LUN: %s", reason != NULL ? "pause" : "resume",
+               call->vmid, error->message);
+    }
+    return reason;
+}
+
+JsonObject *
+guest_lun_round(CfsClient *cfs)
+{
+    g_autoptr(GArray) vmids = guest_list_running();
+    JsonObject *faults = json_object_new();
+    bool needs_scan = false;
+
+    for (guint i = 0; i < vmids->len; i++) {
+        GuestCall call = { .cfs = cfs,
+                           .vmid = g_array_index(vmids, uint32_t, i),
+                           .skiplock = true,
+                           .undo = &guest_effects,
+                           .say = guest_say_nothing };
+        g_autofree char *name = g_strdup_printf("%u", call.vmid);
+        g_autofree char *reason = follow_direct_luns(&call);
+        g_auto(SanDevices) devices = { 0 };
+        GuestProcess process;
+
+        if (guest_process(call.vmid, &process)) {
+            san_devices_verify(process.pid, &devices);
+        }
+        if (reason == NULL && devices.gone != NULL) {
+            reason = guest_luns_explain_gone(devices.gone);
+        }
+        needs_scan |= devices.needs_scan;
+        q_json_set_optional(faults, name, reason);
+    }
+    if (needs_scan) {
+        san_scan();
+    }
+    return faults;
+}

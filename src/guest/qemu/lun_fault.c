@@ -1,0 +1,63 @@
+#include "guest/qemu/lun_fault.h"
+#include <unistd.h>
+#include "guest/qemu/process.h"
+#include "sys/file.h"
+#include "sys/log.h"
+#include "sys/paths.h"
+
+#define FAULT_FILE Q_GUEST_RUN_DIR "/%u.lun-fault"
+#define PAUSE_FILE Q_GUEST_RUN_DIR "/%u.lun-pause"
+
+/* @text: (nullable): NULL removes the file */
+static void
+set_file(const char *path, const char *text)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (text == NULL) {
+        unlink(path);
+    } else if (!g_file_set_contents(path, text, -1, &error)) {
+        q_warn("%s", error->message);
+    }
+}
+
+void
+lun_fault_note(uint32_t vmid, const char *reason)
+{
+    g_autofree char *path = g_strdup_printf(FAULT_FILE, vmid);
+
+    set_file(path, reason);
+}
+
+char *
+lun_fault_read(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(FAULT_FILE, vmid);
+    g_autofree char *reason = q_file_read_or_empty(path);
+
+    return *reason != '\0' && guest_running(vmid) ? g_steal_pointer(&reason) : NULL;
+}
+
+bool
+lun_fault_check(uint32_t vmid, GError **error)
+{
+    g_autofree char *reason = lun_fault_read(vmid);
+
+    return reason == NULL || q_set_error(error, Q_ERROR_IO, "VM %u: %s", vmid, reason);
+}
+
+void
+lun_fault_note_pause(uint32_t vmid, bool is_paused)
+{
+    g_autofree char *path = g_strdup_printf(PAUSE_FILE, vmid);
+
+    set_file(path, is_paused ? "" : NULL);
+}
+
+bool
+lun_fault_has_paused(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(PAUSE_FILE, vmid);
+
+    return access(path, F_OK) == 0;
+}

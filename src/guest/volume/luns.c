@@ -1,0 +1,187 @@
+#include "guest/volume/luns.h"
+#include "guest/config/file.h"
+#include "guest/core/volumes.h"
+#include "guest/qemu/lun_fault.h"
+#include "guest/qemu/process.h"
+#include "storage/deadline.h"
+#include "storage/iscsi.h"
+#include "storage/san_device.h"
+#include "storage/scsi_disk.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+#define RECORD_FILE Q_GUEST_RUN_DIR "/%u.luns" /* JSON: volume ID -> WWID */
+
+enum { VERIFY_MS = 5000 };
+
+/* (transfer full) (nullable) */
+static JsonObject *
+read_record(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(RECORD_FILE, vmid);
+    g_autofree char *text = q_file_read_or_empty(path);
+
+    return *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
+}
+
+/* (transfer full) (nullable): the volume of @key, if QEMU has it open */
+static char *
+attached_volume(const GuestSection *section, const char *key)
+{
+    return q_matches("(ide|sata|scsi|virtio|efidisk|tpmstate)\\d+", key)
+               ? guest_volume_of(section, key)
+               : NULL;
+}
+
+/* @known: (nullable): the earlier record, whose LUNs QEMU has kept open */
+static void
+add_lun(const GuestCall *call, StorageSet *set, const char *volume, JsonObject *known,
+        JsonObject *record)
+{
+    const char *wwid = known != NULL ? q_json_string(known, volume, NULL) : NULL;
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GPtrArray) wwids = wwid == NULL ? iscsi_volume_wwids(set, volume, &error) : NULL;
+
+    if (error != NULL) {
+        guest_say(call, "a renumbering of '%s' will not be noticed: %s", volume, error->message);
+    }
+    q_json_set_optional(record, volume, wwids != NULL && wwids->len > 0 ? wwids->pdata[0] : wwid);
+}
+
+void
+guest_luns_record(const GuestCall *call, const GuestSection *section)
+{
+    g_autofree char *path = g_strdup_printf(RECORD_FILE, call->vmid);
+    g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    g_autoptr(JsonObject) known = read_record(call->vmid), record = json_object_new();
+    g_autoptr(GError) error = NULL;
+
+    for (guint i = 0; set != NULL && i < keys->len; i++) {
+        g_autofree char *volume = attached_volume(section, keys->pdata[i]);
+
+        if (volume != NULL && iscsi_volume_is_direct(set, volume)) {
+            add_lun(call, set, volume, known, record);
+        }
+    }
+    if (set == NULL || (known == NULL && json_object_get_size(record) == 0)) {
+        return;
+    }
+    g_autofree char *text = q_json_object_text(record, Q_JSON_COMPACT);
+    if (!g_file_set_contents(path, text, -1, &error)) {
+        guest_say(call, "a renumbered LUN will not be noticed: %s", error->message);
+    }
+}
+
+/* @reason: (out): set if the LUN of @key is another disk */
+static bool
+compare_lun(StorageSet *set, const GuestSection *section, const char *key, JsonObject *record,
+            char **reason, GError **error)
+{
+    g_autofree char *volume = attached_volume(section, key);
+    const char *wwid = volume != NULL ? q_json_string(record, volume, NULL) : NULL;
+
+    if (wwid == NULL) {
+        return true;
+    }
+    g_autoptr(GPtrArray) current = iscsi_volume_current_wwids(set, volume, error);
+    if (current == NULL) {
+        return q_prefix_error(error, "%s: ", key);
+    }
+    if (current->len > 0 && !scsi_wwids_contain(current, wwid)) {
+        *reason = g_strdup_printf(
+            "the LUN of %s (%s) is another disk now, with WWID %s instead of %s: map the VM's disk "
+            "to that LUN again, or stop the VM and give it the disk's new name",
+            key, volume, (char *)current->pdata[0], wwid);
+    }
+    return true;
+}
+
+static bool
+compare_luns(const GuestCall *call, JsonObject *record, char **reason, GError **error)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, error) : NULL;
+    bool is_complete = true;
+
+    if (set == NULL) {
+        return false;
+    }
+    const GuestSection *section = guest_config_main(file->config);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    for (guint i = 0; *reason == NULL && i < keys->len; i++) {
+        is_complete &=
+            compare_lun(set, section, keys->pdata[i], record, reason, is_complete ? error : NULL);
+    }
+    return is_complete;
+}
+
+bool
+guest_luns_compare(const GuestCall *call, GError **error)
+{
+    g_autoptr(JsonObject) record = read_record(call->vmid);
+    g_autofree char *reason = NULL;
+    bool is_complete = record == NULL || compare_luns(call, record, &reason, error);
+
+    if (is_complete || reason != NULL) {
+        lun_fault_note(call->vmid, reason);
+    }
+    return is_complete;
+}
+
+char *
+guest_luns_explain_gone(const char *device)
+{
+    return g_strdup_printf("its device %s was removed, or its LUN is another disk now: stop the VM "
+                           "and start it again",
+                           device);
+}
+
+typedef struct {
+    GuestProcess process;
+    SanDevices devices;
+} Verification;
+
+static void
+verify(gpointer data)
+{
+    Verification *verification = data;
+
+    san_devices_verify(verification->process.pid, &verification->devices);
+}
+
+static void
+verification_free(gpointer data)
+{
+    san_devices_clear(&((Verification *)data)->devices);
+    g_free(data);
+}
+
+/* A device that is gone only returns errors, and the guest may have a mirror of it. */
+static void
+verify_devices(const GuestCall *call)
+{
+    Verification *verification = g_new0(Verification, 1);
+
+    if (guest_process(call->vmid, &verification->process)
+        && !storage_within(VERIFY_MS, verify, verification, verification_free)) {
+        return;
+    }
+    if (verification->devices.gone != NULL) {
+        g_autofree char *text = guest_luns_explain_gone(verification->devices.gone);
+
+        guest_say(call, "WARN: VM %u: %s", call->vmid, text);
+    }
+    verification_free(verification);
+}
+
+/* After an I/O error, a renumbering may be under way, and QEMU repeats the write at once. */
+bool
+guest_luns_check(const GuestCall *call, const char *status, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    verify_devices(call);
+    bool is_safe = guest_luns_compare(call, &cause) || g_strcmp0(status, "io-error") != 0;
+    return lun_fault_check(call->vmid, error) && (is_safe || q_propagate_error(error, &cause));
+}

@@ -1,0 +1,23 @@
+#pragma once
+#include "guest/config/call.h"
+#include "guest/core/config.h"
+
+/*
+ * A target can give the number of a LUN to another disk while a VM uses it. The initiator does not
+ * notice that, so the node compares WWIDs: regularly, and before a paused VM continues.
+ */
+
+/** guest_luns_record: notes the WWIDs of the LUNs in @section for which QEMU is the initiator. Call
+ *  it when QEMU has opened or closed disks. */
+void guest_luns_record(const GuestCall *call, const GuestSection *section);
+
+/** guest_luns_compare: compares those with the target's, and updates guest/qemu/lun_fault.h.
+ *  Errors: a LUN cannot be identified, so the note stays as it is */
+bool guest_luns_compare(const GuestCall *call, GError **error);
+
+/** guest_luns_check: before a VM continues from QEMU's @status (nullable). It also removes the
+ *  kernel's paths that lead to other disks. Errors: the VM must not continue */
+bool guest_luns_check(const GuestCall *call, const char *status, GError **error);
+
+/** guest_luns_explain_gone: (transfer full). @device: as in SanDevices */
+char *guest_luns_explain_gone(const char *device);
