@@ -35,9 +35,8 @@ host_id_is_replaced(const char *hosts)
     return id != NULL && strstr(hosts, id) != NULL && !g_str_has_suffix(hosts, id);
 }
 
-/* A host that joins again is not the last one until it has its vote. */
-static bool
-is_joining(void)
+bool
+host_id_is_joining(void)
 {
     g_auto(JoinState) state = { 0 };
 
@@ -49,6 +48,7 @@ host_id_lock_replaced(const char *hosts)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
 
-    return lock != NULL && !is_joining() && host_id_is_replaced(hosts) ? g_steal_pointer(&lock)
-                                                                       : NULL;
+    return lock != NULL && !host_id_is_joining() && host_id_is_replaced(hosts)
+               ? g_steal_pointer(&lock)
+               : NULL;
 }

@@ -17,6 +17,9 @@ char *host_id_create(GError **error);
 /** host_id_is_replaced: whether the list @hosts has a later host than this one */
 bool host_id_is_replaced(const char *hosts);
 
+/** host_id_is_joining: a host that joins again is not the last one until it has its vote. */
+bool host_id_is_joining(void);
+
 /** host_id_lock_replaced: Returns: (transfer full) (nullable): the lock of pvecm, if this host is
  *  replaced and no command is making it that node again */
 QFileLock *host_id_lock_replaced(const char *hosts);

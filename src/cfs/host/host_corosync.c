@@ -86,9 +86,8 @@ cfs_host_follow_hosts(CfsHost *host)
     const char *data = g_bytes_get_data(entry->data, &length);
     g_autofree char *hosts = g_strndup(length > 0 ? data : "", length);
     bool is_replaced = host_id_is_replaced(hosts);
-    g_autoptr(QFileLock) lock = is_replaced ? host_id_lock_replaced(hosts) : NULL;
 
-    if (is_replaced && lock == NULL) {
+    if (is_replaced && host_id_is_joining()) {
         return;
     }
     g_clear_pointer(&host->judged_hosts, g_bytes_unref);

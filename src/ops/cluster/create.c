@@ -2,6 +2,7 @@
 #include <unistd.h>
 #include "cluster/corosync_key.h"
 #include "cluster/host_address.h"
+#include "cluster/host_id.h"
 #include "cluster/join_state.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/membership.h"
@@ -190,7 +191,10 @@ cluster_create(Ops *ops, const ClusterCreate *args, GError **error)
         return false;
     ops_log(ops, "Corosync Cluster Engine Authentication key: %s", COROSYNC_KEY_FILE);
     ops_log(ops, "Writing corosync config to %s/%s", Q_PVE_DIR, CLUSTER_CONF_PATH);
-    if (!start_cluster(cfs, text, error))
+    g_autofree char *hosts = cluster_hosts_read(cfs, ops->node);
+    /* A restored configuration can list this host as replaced, which would deny it quorum. */
+    if ((host_id_is_replaced(hosts) && !cluster_hosts_record(cfs, ops->node, error))
+        || !start_cluster(cfs, text, error))
         return q_prefix_error(error, "cluster '%s' was not created: ", args->clustername);
     ops_log(ops, "Restart corosync and cluster filesystem");
     if (!settle(ops, error))
