@@ -1,5 +1,6 @@
 #include "api/cluster/keys.h"
 #include "cluster/join_token.h"
+#include "ops/cluster/tree.h"
 #include "ops/keys/fetch.h"
 #include "ops/keys/node.h"
 #include "ops/keys/rotate.h"
@@ -12,6 +13,19 @@ object_or_null(JsonObject *object)
 }
 
 /* ------------------------------------------------------------------ the rotation */
+
+bool
+api_rotate_keys(ApiCall *call, GError **error)
+{
+    if (!cluster_wait_quorum(CLUSTER_SETTLE_MS, error))
+        return false;
+    if (call->is_cli)
+        return ops_post(api_ops(call), call->node, API_ROTATE_KEYS_PATH, NULL,
+                        &(OpsTaskWait){ .prints_log = true }, error);
+    g_autoptr(JsonNode) task =
+        api_on_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, error);
+    return task != NULL;
+}
 
 static JsonNode *
 rotate_run(ApiCall *call, const void *args, GError **error)

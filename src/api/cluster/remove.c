@@ -3,7 +3,6 @@
 #include "api/cluster/keys.h"
 #include "api/preflight/preflight.h"
 #include "cfs/client/cluster_version.h"
-#include "ops/cluster/tree.h"
 #include "ops/keys/report.h"
 
 /* Taking nodes out of the cluster. */
@@ -79,20 +78,6 @@ static const ApiParam delete_params[] = {
     { 0 },
 };
 
-/* A command follows the task. An HTTP client finds it in the list of tasks. */
-static bool
-rotate_keys(ApiCall *call, GError **error)
-{
-    if (!cluster_wait_quorum(CLUSTER_SETTLE_MS, error))
-        return false;
-    if (call->is_cli)
-        return ops_post(api_ops(call), call->node, API_ROTATE_KEYS_PATH, NULL,
-                        &(OpsTaskWait){ .prints_log = true }, error);
-    g_autoptr(JsonNode) task =
-        api_on_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, error);
-    return task != NULL;
-}
-
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
@@ -105,7 +90,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
         return q_json_node_null();
     if (!args->rotate_keys && !(may_ask(call, args) && rotation_offer(args->node))) {
         rotation_advise(api_ops(call), args->node);
-    } else if (!rotate_keys(call, error)) {
+    } else if (!api_rotate_keys(call, error)) {
         q_prefix_error(error, "node '%s' is removed, but 'pvecm rotate-keys' failed: ", args->node);
         return NULL;
     }

@@ -14,6 +14,7 @@
 #include "cluster/pki.h"
 #include "cluster/probe.h"
 #include "cluster/quorum_status.h"
+#include "ops/keys/report.h"
 #include "replication/replica/diverged.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -809,6 +810,8 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
         if (args->replace || args->force)
             find_diverged_data();
         cluster_warn_single_link(ops);
+        if (args->replace && !args->rotate_keys)
+            rotation_advise_replaced(ops);
         ops_log(ops, "successfully added node '%s' to cluster.", ops->node);
         return true;
     }

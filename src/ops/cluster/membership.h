@@ -23,6 +23,7 @@ typedef struct {
     char **link;
     int64_t nodeid, votes;
     bool force, abort, replace, dry_run;
+    bool rotate_keys;   /* for the caller to do, after the join */
     char **storage_cfg; /* (optional): a dry run replaces it with the cluster's file, or NULL */
 } ClusterJoin;
 

@@ -89,14 +89,26 @@ rotation_offer(const char *node)
                || g_ascii_strcasecmp(line, "yes") == 0);
 }
 
-void
-rotation_advise(Ops *ops, const char *node)
+static void
+advise(Ops *ops, const char *disk, const char *node)
 {
     if (ops->warn != NULL) {
         fprintf(ops->warn,
-                "the disk of node '%s' still holds the cluster's keys: to replace them, run "
+                "the %s of node '%s' still holds the cluster's keys: to replace them, run "
                 "'pvecm rotate-keys' on a member\n",
-                node);
+                disk, node);
         fflush(ops->warn);
     }
+}
+
+void
+rotation_advise(Ops *ops, const char *node)
+{
+    advise(ops, "disk", node);
+}
+
+void
+rotation_advise_replaced(Ops *ops)
+{
+    advise(ops, "old system disk", ops->node);
 }

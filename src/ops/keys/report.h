@@ -13,3 +13,4 @@ bool rotation_offer(const char *node);
 
 /** rotation_advise: one line that names the command, beside the command's regular output. */
 void rotation_advise(Ops *ops, const char *node);
+void rotation_advise_replaced(Ops *ops); /* likewise, on the host that has replaced another */
