@@ -10,7 +10,7 @@ test_round_trip(void)
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_test_message("'%s'", cases[i]);
+        g_test_message("case %zu", i);
         g_autoptr(GError) error = NULL;
         g_autoptr(Upid) upid = upid_parse(cases[i], &error);
         g_assert_no_error(error);
@@ -58,7 +58,7 @@ test_refused(void)
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_test_message("'%s'", cases[i]);
+        g_test_message("case %zu", i);
         g_autoptr(GError) error = NULL;
         g_assert_null(upid_parse(cases[i], &error));
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
