@@ -69,6 +69,12 @@ on node1 cp /tmp/old.conf /etc/corosync/corosync.conf
 boot_others;                                    ok "the node rejoins a cluster whose Corosync ports have changed"
 same "$(open_ports)" 80                         "with the same rules"
 
+# --- a change with a timer, and no quorum when that ends: the other nodes could have confirmed it
+on node1 pvesh set /cluster/firewall/rules/1 --enable 1 --revert-after 10 && power off node2 node3 && sleep 11
+same "$(open_ports)" "80 81"                    "a change is not undone without quorum"
+boot_others
+soon 30 80 "it is undone when quorum returns" open_ports
+
 # --- the firewall was disabled
 lose_power_after /cluster/firewall/options 0;   ok "/etc/pve lacks the change that disabled the firewall"
 same "$(open_ports)" "80 81 82"                 "the firewall stays off"
