@@ -13,6 +13,11 @@
 #define NODE_CONDITIONS_KEY "conditions"
 #define NODE_CONDITIONS_SOURCE_PREFIX "conditions/"
 
+/* A status key that is absent until the node's conditions include those of its host checks. It has
+ * the value below after the checking process has exited, and its conditions with it. */
+#define NODE_HOST_CHECKS_KEY "host-checks"
+#define NODE_HOST_CHECKS_STOPPED "stopped"
+
 typedef enum {
     NODE_CANNOT_WRITE,  /* subject: none. Its system disk is full, read-only or hung */
     NODE_ROOT_SPACE,    /* subject: a mount point. Used above NODE_SPACE_WARN_PERCENT */

@@ -185,10 +185,10 @@ check_ports(Host *host)
 static bool
 publish_presence(Host *host)
 {
-    JsonObject *arguments = q_json_with_string("key", MONITOR_HOST_CHECKS_KEY);
+    JsonObject *arguments = q_json_with_string("key", NODE_HOST_CHECKS_KEY);
 
     json_object_set_string_member(arguments, "text", "running");
-    json_object_set_string_member(arguments, "final", MONITOR_HOST_CHECKS_STOPPED);
+    json_object_set_string_member(arguments, "final", NODE_HOST_CHECKS_STOPPED);
     g_autoptr(JsonObject) ok =
         cfs_client_call(host->cfs, "status.set", arguments, CFS_TIMEOUT_MS, NULL);
     return ok != NULL;

@@ -4,8 +4,3 @@
  *  root-space, storage-space, zfs-degraded and no-kvm, and its foreign firewall rules.
  *  It runs as long as the process. */
 void monitor_host_conditions_start(const char *program);
-
-/* A status key with that value after the thread's process has exited, and its conditions with it.
- */
-#define MONITOR_HOST_CHECKS_KEY "host-checks"
-#define MONITOR_HOST_CHECKS_STOPPED "stopped"

@@ -73,6 +73,13 @@ on node1 pvecm rolling-update-resume > /dev/null; ok "it is resumed"
 same "$(notes)" "node2 0 node3 0" "with the next node"
 wait
 
+# --- a node reports its old findings late, such as the lack of KVM ----------------------------------
+schedd=$(daemon_pid node1 quorate-schedd)
+on node1 kill -STOP "$schedd" && lab daemon restart node1 cfsd && within 60 lab_is_whole
+{ sleep 8; on node1 kill -CONT "$schedd"; } &
+is "$(on node2 timeout 120 pvecm rolling-update --nodes node2 --command 'sleep 18' 2>&1; echo "exit $?")" "*exit 0" "they do not count as new"
+wait
+
 # --- maintenance ---------------------------------------------------------------------------------
 on node1 ha-manager crm-command node-maintenance enable node2 --all-vms 1
 guest_runs_on 100 node1 node3 && guest_runs_on 101 node1 node3; ok "maintenance with --all-vms empties the node"

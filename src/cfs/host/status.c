@@ -741,6 +741,8 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->heard = g_hash_table_new(NULL, NULL);
     status->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->removed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    /* The other nodes still have this key from the last process, but will lose its conditions. */
+    g_hash_table_add(status->removed, g_strdup(NODE_HOST_CHECKS_KEY));
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }

@@ -1,8 +1,8 @@
 #include <string.h>
+#include "base/node_condition.h"
 #include "ha/core/model/readiness.h"
 #include "monitor/checks.h"
 #include "monitor/core/verdict.h"
-#include "monitor/host_conditions.h"
 #include "monitor/verdict/findings_priv.h"
 
 enum { WAIT_MS = 2000 };
@@ -125,8 +125,8 @@ verdict_add_reports(Doctor *doctor, JsonArray *findings)
             continue;
         }
         g_autofree char *checks =
-            cfs_status_get(cluster->cfs, node->name, MONITOR_HOST_CHECKS_KEY, NULL);
-        if (g_strcmp0(checks, MONITOR_HOST_CHECKS_STOPPED) == 0) {
+            cfs_status_get(cluster->cfs, node->name, NODE_HOST_CHECKS_KEY, NULL);
+        if (g_strcmp0(checks, NODE_HOST_CHECKS_STOPPED) == 0) {
             add_unchecked(doctor, findings, node->name, "disks and pools");
         }
         if (is_unchecked(checked, "storage", node->name)) {

@@ -1,9 +1,9 @@
 #include "ops/update/baseline.h"
 #include <string.h>
+#include "base/node_condition.h"
 #include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
 #include "guest/device/resources.h"
-#include "monitor/host_conditions.h"
 #include "ops/ha/files.h"
 #include "ops/update/core/findings.h"
 #include "ops/update/request.h"
@@ -19,8 +19,7 @@ has_all_host_checks(CfsClient *cfs)
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, NULL);
 
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        g_autofree char *state =
-            cfs_status_get(cfs, nodes->pdata[i], MONITOR_HOST_CHECKS_KEY, NULL);
+        g_autofree char *state = cfs_status_get(cfs, nodes->pdata[i], NODE_HOST_CHECKS_KEY, NULL);
 
         if (state == NULL && g_hash_table_contains(online, nodes->pdata[i])) {
             return false;
