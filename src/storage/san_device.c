@@ -20,7 +20,7 @@ read_attribute(const char *sysfs, const char *name)
 
 /* @link: in sysfs, to a disk or partition. Local disks, and those without a WWID, are not asked. */
 static ScsiDiskState
-verify_path(const char *link)
+verify_path(const char *link, SanDevices *devices)
 {
     g_autofree char *sysfs = realpath(link, NULL);
 
@@ -37,6 +37,7 @@ verify_path(const char *link)
     g_autofree char *state = read_attribute(whole, "device/state");
     g_autoptr(GPtrArray) scanned = scsi_disk_scanned_wwids(disk);
 
+    devices->has_luns = true;
     return scanned->len == 0                ? SCSI_DISK_SAME
            : !g_str_equal(state, "running") ? SCSI_DISK_SILENT
                                             : scsi_disk_verify(disk, INQUIRY_MS);
@@ -57,12 +58,12 @@ slaves_of(const char *sysfs)
 }
 
 static bool
-multipath_needs_scan(const GPtrArray *paths)
+multipath_needs_scan(const GPtrArray *paths, SanDevices *devices)
 {
     bool has_path = false;
 
     for (guint i = 0; i < paths->len; i++) {
-        ScsiDiskState state = verify_path(paths->pdata[i]);
+        ScsiDiskState state = verify_path(paths->pdata[i], devices);
 
         has_path = has_path || state == SCSI_DISK_SAME || state == SCSI_DISK_SILENT;
     }
@@ -82,9 +83,9 @@ verify_stack(dev_t device, SanDevices *devices)
         g_autoptr(GPtrArray) slaves = slaves_of(stack->pdata[i]);
 
         if (g_str_has_prefix(uuid, "mpath-")) {
-            devices->needs_scan |= multipath_needs_scan(slaves);
+            devices->needs_scan |= multipath_needs_scan(slaves, devices);
         } else if (slaves->len == 0) {
-            is_whole &= verify_path(stack->pdata[i]) != SCSI_DISK_REMOVED;
+            is_whole &= verify_path(stack->pdata[i], devices) != SCSI_DISK_REMOVED;
         } else {
             g_ptr_array_extend_and_steal(stack, g_steal_pointer(&slaves));
         }
@@ -128,7 +129,7 @@ san_scan(void)
     for (guint i = 0; i < disks->len; i++) {
         g_autofree char *link = g_build_filename("/sys/block", disks->pdata[i], NULL);
 
-        verify_path(link);
+        verify_path(link, &(SanDevices){ 0 });
     }
     for (size_t i = 0; i < G_N_ELEMENTS(classes); i++) {
         g_autoptr(GPtrArray) hosts = q_dir_names(classes[i], "host*");

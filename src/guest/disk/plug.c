@@ -680,6 +680,7 @@ guest_plug(const GuestCall *call, const char *const *keys, GError **error)
     if (operation == NULL || !plug_open(&plug, &as_it_runs, error)) {
         return false;
     }
+    guest_luns_record(call, guest_config_main(plug.file->config));
     plug_some(&plug, false, &problems);
     plug_some(&plug, true, &problems);
     retry_boot_order(&plug);

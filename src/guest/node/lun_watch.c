@@ -29,10 +29,13 @@ follow_direct_luns(const GuestCall *call)
 
     guest_luns_compare(call, NULL);
     char *reason = lun_fault_read(call->vmid);
-    if ((reason != NULL || lun_fault_has_paused(call->vmid)) && !guest_is_frozen(call->vmid)
-        && !(reason != NULL ? pause_if_running(call, &error) : guest_resume(call, &error))) {
-        q_warn("cannot %s VM %u after a change of its LUN: %s", reason != NULL ? "pause" : "resume",
-               call->vmid, error->message);
+    if ((reason == NULL && !lun_fault_has_paused(call->vmid)) || guest_is_frozen(call->vmid)) {
+        return reason;
+    }
+    if (reason == NULL) {
+        guest_resume(call, NULL); /* its LUN may still be missing */
+    } else if (!pause_if_running(call, &error)) {
+        q_warn("cannot pause VM %u, whose LUN is another disk now: %s", call->vmid, error->message);
     }
     return reason;
 }
@@ -60,6 +63,9 @@ guest_lun_round(CfsClient *cfs)
         }
         if (reason == NULL && devices.gone != NULL) {
             reason = guest_luns_explain_gone(devices.gone);
+        }
+        if (devices.has_luns) {
+            lun_fault_note_possible(call.vmid);
         }
         needs_scan |= devices.needs_scan;
         q_json_set_optional(faults, name, reason);

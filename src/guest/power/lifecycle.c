@@ -445,7 +445,7 @@ guest_reset(const GuestCall *call, GError **error)
 
     return before != NULL
            && (g_str_equal(before, "running") || g_str_equal(before, "paused")
-               || guest_luns_check(call, before, error))
+               || guest_luns_check(call, error))
            && operation_record(call->vmid, &reset, error) && tell_qemu(call, "system_reset", error)
            && operation_undo(call->vmid, EFFECT_RESET, NULL, error);
 }
@@ -492,7 +492,7 @@ guest_resume(const GuestCall *call, GError **error)
         return true;
     }
     g_autoptr(Operation) operation =
-        guest_luns_check(call, status, error) && restore_task_remount(call, error)
+        guest_luns_check(call, error) && restore_task_remount(call, error)
             ? begin_pause(call, error)
             : NULL;
     if (operation == NULL) {

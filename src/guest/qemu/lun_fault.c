@@ -7,6 +7,7 @@
 
 #define FAULT_FILE Q_GUEST_RUN_DIR "/%u.lun-fault"
 #define PAUSE_FILE Q_GUEST_RUN_DIR "/%u.lun-pause"
+#define USER_FILE Q_GUEST_RUN_DIR "/%u.lun-user"
 
 /* @text: (nullable): NULL removes the file */
 static void
@@ -58,6 +59,24 @@ bool
 lun_fault_has_paused(uint32_t vmid)
 {
     g_autofree char *path = g_strdup_printf(PAUSE_FILE, vmid);
+
+    return access(path, F_OK) == 0;
+}
+
+void
+lun_fault_note_possible(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(USER_FILE, vmid);
+
+    if (access(path, F_OK) != 0) {
+        set_file(path, "");
+    }
+}
+
+bool
+lun_fault_is_possible(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(USER_FILE, vmid);
 
     return access(path, F_OK) == 0;
 }

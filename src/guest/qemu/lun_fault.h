@@ -13,3 +13,7 @@ bool lun_fault_check(uint32_t vmid, GError **error); /* Errors: Q_ERROR_IO, with
 /* Whether the node has paused the VM for that reason, and so has to resume it. */
 void lun_fault_note_pause(uint32_t vmid, bool is_paused);
 bool lun_fault_has_paused(uint32_t vmid);
+
+/* Whether this QEMU has used a LUN, with either initiator. */
+void lun_fault_note_possible(uint32_t vmid);
+bool lun_fault_is_possible(uint32_t vmid);

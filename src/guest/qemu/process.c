@@ -214,7 +214,7 @@ guest_remove_run_files(uint32_t vmid)
                                          "vnc",        "serial0",   "serial1",   "serial2",
                                          "serial3",    "swtpm",     "swtpm.pid", "efivars",
                                          "host-cpu",   "channels",  "fdsets",    "luns",
-                                         "lun-fault",  "lun-pause" };
+                                         "lun-fault",  "lun-pause", "lun-user" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);

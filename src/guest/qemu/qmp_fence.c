@@ -106,6 +106,16 @@ qmp_fence_stop(QmpFence *fence, bool owes_continue)
     send_query(fence, "query-block-exports");
 }
 
+/* QEMU would repeat a failed write at once, and nothing here may wait for the target. */
+static bool
+needs_lun_check(const QmpFence *fence)
+{
+    bool has_failed = fence->state.io_error || g_strcmp0(fence->state.status, "io-error") == 0;
+
+    return (has_failed && lun_fault_is_possible(fence->vmid))
+           || !lun_fault_check(fence->vmid, NULL);
+}
+
 void
 qmp_fence_continue(QmpFence *fence, bool cancel_migration)
 {
@@ -116,7 +126,12 @@ qmp_fence_continue(QmpFence *fence, bool cancel_migration)
     if (cancel_migration) {
         send_command(fence, "migrate_cancel", "");
     }
-    send_command(fence, "cont", "");
+    if (needs_lun_check(fence)) {
+        lun_fault_note_pause(fence->vmid, true);
+        fence->state.was_paused = true;
+    } else {
+        send_command(fence, "cont", "");
+    }
 }
 
 /* QEMU does not tell whether an export is writable. Those of backups and replication are not. */
@@ -157,8 +172,7 @@ take_status(QmpFence *fence, JsonObject *status)
     if (strcmp(fence->state.status, "running") != 0) {
         /* A VM that stopped for an I/O error repeats the request when it continues. */
         fence->state.was_paused =
-            (!fence->owes_continue && strcmp(fence->state.status, "io-error") != 0)
-            || !lun_fault_check(fence->vmid, NULL);
+            !fence->owes_continue && strcmp(fence->state.status, "io-error") != 0;
         if (corrupt_is_logged(fence->vmid)) {
             fence->state.io_error = true; /* the query could crash QEMU */
         } else {

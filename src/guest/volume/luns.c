@@ -3,6 +3,7 @@
 #include "guest/core/volumes.h"
 #include "guest/qemu/lun_fault.h"
 #include "guest/qemu/process.h"
+#include "guest/qemu/qmp.h"
 #include "storage/deadline.h"
 #include "storage/iscsi.h"
 #include "storage/san_device.h"
@@ -12,7 +13,7 @@
 
 #define RECORD_FILE Q_GUEST_RUN_DIR "/%u.luns" /* JSON: volume ID -> WWID */
 
-enum { VERIFY_MS = 5000 };
+enum { VERIFY_MS = 5000, QMP_MS = 3000 };
 
 /* (transfer full) (nullable) */
 static JsonObject *
@@ -67,6 +68,7 @@ guest_luns_record(const GuestCall *call, const GuestSection *section)
     if (set == NULL || (known == NULL && json_object_get_size(record) == 0)) {
         return;
     }
+    lun_fault_note_possible(call->vmid);
     g_autofree char *text = q_json_object_text(record, Q_JSON_COMPACT);
     if (!g_file_set_contents(path, text, -1, &error)) {
         guest_say(call, "a renumbered LUN will not be noticed: %s", error->message);
@@ -97,11 +99,12 @@ compare_lun(StorageSet *set, const GuestSection *section, const char *key, JsonO
     return true;
 }
 
+/* Returns: whether all were identified */
 static bool
-compare_luns(const GuestCall *call, JsonObject *record, char **reason, GError **error)
+compare_luns(const GuestCall *call, JsonObject *record, char **reason, JsonObject *unknown)
 {
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, error) : NULL;
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, NULL) : NULL;
     bool is_complete = true;
 
     if (set == NULL) {
@@ -110,23 +113,25 @@ compare_luns(const GuestCall *call, JsonObject *record, char **reason, GError **
     const GuestSection *section = guest_config_main(file->config);
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
     for (guint i = 0; *reason == NULL && i < keys->len; i++) {
-        is_complete &=
-            compare_lun(set, section, keys->pdata[i], record, reason, is_complete ? error : NULL);
+        g_autoptr(GError) error = NULL;
+
+        is_complete &= compare_lun(set, section, keys->pdata[i], record, reason, &error);
+        if (error != NULL && unknown != NULL) {
+            json_object_set_string_member(unknown, keys->pdata[i], error->message);
+        }
     }
     return is_complete;
 }
 
-bool
-guest_luns_compare(const GuestCall *call, GError **error)
+void
+guest_luns_compare(const GuestCall *call, JsonObject *unknown)
 {
     g_autoptr(JsonObject) record = read_record(call->vmid);
     g_autofree char *reason = NULL;
-    bool is_complete = record == NULL || compare_luns(call, record, &reason, error);
 
-    if (is_complete || reason != NULL) {
+    if (record == NULL || compare_luns(call, record, &reason, unknown) || reason != NULL) {
         lun_fault_note(call->vmid, reason);
     }
-    return is_complete;
 }
 
 char *
@@ -175,13 +180,49 @@ verify_devices(const GuestCall *call)
     verification_free(verification);
 }
 
-/* After an I/O error, a renumbering may be under way, and QEMU repeats the write at once. */
-bool
-guest_luns_check(const GuestCall *call, const char *status, GError **error)
+/* A device is "scsi0", or "/machine/peripheral/virtio0/virtio-backend". */
+static bool
+has_failed_request(JsonArray *rows, const char *key)
 {
-    g_autoptr(GError) cause = NULL;
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_auto(GStrv) names = g_strsplit(q_json_string(row, "qdev", ""), "/", -1);
+
+        if (g_strv_contains((const char *const *)names, key)) {
+            return !g_str_equal(q_json_string(row, "io-status", "ok"), "ok");
+        }
+    }
+    return false;
+}
+
+/* If a request to such a LUN has failed, a renumbering may be under way, and QEMU would repeat the
+ * request at once. Otherwise only the node's new login may have failed. */
+static bool
+check_unknown(uint32_t vmid, JsonObject *unknown, GError **error)
+{
+    g_autoptr(GList) keys = json_object_get_members(unknown);
+
+    if (keys == NULL) {
+        return true;
+    }
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
+    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-block", NULL, QMP_MS, NULL);
+    JsonArray *rows = q_json_rows(answer);
+
+    for (const GList *key = keys; key != NULL; key = key->next) {
+        if (rows == NULL || has_failed_request(rows, key->data)) {
+            return q_set_error(error, Q_ERROR_IO, "%s", q_json_string(unknown, key->data, ""));
+        }
+    }
+    return true;
+}
+
+bool
+guest_luns_check(const GuestCall *call, GError **error)
+{
+    g_autoptr(JsonObject) unknown = json_object_new();
 
     verify_devices(call);
-    bool is_safe = guest_luns_compare(call, &cause) || g_strcmp0(status, "io-error") != 0;
-    return lun_fault_check(call->vmid, error) && (is_safe || q_propagate_error(error, &cause));
+    guest_luns_compare(call, unknown);
+    return lun_fault_check(call->vmid, error) && check_unknown(call->vmid, unknown, error);
 }

@@ -8,16 +8,17 @@
  */
 
 /** guest_luns_record: notes the WWIDs of the LUNs in @section for which QEMU is the initiator. Call
- *  it when QEMU has opened or closed disks. */
+ *  it before and after QEMU opens a disk, because a LUN may change while it is detached. */
 void guest_luns_record(const GuestCall *call, const GuestSection *section);
 
 /** guest_luns_compare: compares those with the target's, and updates guest/qemu/lun_fault.h.
- *  Errors: a LUN cannot be identified, so the note stays as it is */
-bool guest_luns_compare(const GuestCall *call, GError **error);
+ *  The note stays as it is if a LUN cannot be identified.
+ *  @unknown: (nullable): receives the reason for that, by the drive's key */
+void guest_luns_compare(const GuestCall *call, JsonObject *unknown);
 
-/** guest_luns_check: before a VM continues from QEMU's @status (nullable). It also removes the
+/** guest_luns_check: before a paused VM continues. It also removes the
  *  kernel's paths that lead to other disks. Errors: the VM must not continue */
-bool guest_luns_check(const GuestCall *call, const char *status, GError **error);
+bool guest_luns_check(const GuestCall *call, GError **error);
 
 /** guest_luns_explain_gone: (transfer full). @device: as in SanDevices */
 char *guest_luns_explain_gone(const char *device);
