@@ -10,6 +10,7 @@
 #include "guest/config/history.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
+#include "guest/volume/luns.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
 #include "storage/restic/store.h"
@@ -312,6 +313,7 @@ static bool
 write_data(Backup *backup, GError **error)
 {
     JsonObject *target = backup->target;
+    int64_t began_ms = q_clock_mono_ms();
 
     json_object_set_array_member(target, "disks", backup_capture_disks(backup->capture));
     json_object_set_int_member(target, "threads", zstd_threads(backup));
@@ -321,7 +323,8 @@ write_data(Backup *backup, GError **error)
     g_autoptr(JsonObject) result = run_step(backup, "write", error);
     if (result == NULL
         || !(backup_capture_is_live(backup->capture)
-             || backup_capture_check(backup->capture, error))) {
+                 ? guest_luns_confirm(&backup->call, began_ms, error)
+                 : backup_capture_check(backup->capture, error))) {
         return false;
     }
     backup->result->size_bytes = (uint64_t)q_json_int(result, "size", 0);

@@ -85,7 +85,10 @@ verify_stack(dev_t device, SanDevices *devices)
         if (g_str_has_prefix(uuid, "mpath-")) {
             devices->needs_scan |= multipath_needs_scan(slaves, devices);
         } else if (slaves->len == 0) {
-            is_whole &= verify_path(stack->pdata[i], devices) != SCSI_DISK_REMOVED;
+            ScsiDiskState state = verify_path(stack->pdata[i], devices);
+
+            is_whole &= state != SCSI_DISK_REMOVED;
+            devices->is_silent |= state == SCSI_DISK_SILENT;
         } else {
             g_ptr_array_extend_and_steal(stack, g_steal_pointer(&slaves));
         }

@@ -10,6 +10,7 @@
 typedef struct {
     char *gone;      /* (nullable): an open device that can never be used again */
     bool needs_scan; /* a multipath device may find its LUN under another number */
+    bool is_silent;  /* the only path to a LUN does not respond */
     bool has_luns;
 } SanDevices;
 

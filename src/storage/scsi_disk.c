@@ -6,8 +6,13 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 #include "storage/core/iscsi_text.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/paths.h"
+
+#define PAGES_DIR Q_RUN_DIR "/scsi-pages"
+#define REMOVAL_FILE PAGES_DIR "/removal" /* the monotonic time in ms */
 
 enum { PAGE_BYTES = 1024, PAGE_MAX_BYTES = 65540 };
 
@@ -38,14 +43,37 @@ scsi_host_scan(const char *scan_path)
     write_sysfs(scan_path, "- - -");
 }
 
+static void
+save(const char *path, const char *data, size_t length)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!q_file_make_dir(PAGES_DIR, 0755, &error)
+        || !g_file_set_contents(path, data, (gssize)length, &error)) {
+        q_debug("%s", error->message);
+    }
+}
+
+/* A rescan of the device replaces the kernel's page with the present one, so the first one is
+ * saved. No other device gets the same sequence number in this boot. */
 GPtrArray *
 scsi_disk_scanned_wwids(const char *device)
 {
     g_autofree char *path = g_build_filename("/sys/block", device, "device/vpd_pg83", NULL);
+    g_autofree char *attribute = g_build_filename("/sys/block", device, "diskseq", NULL);
+    g_autofree char *number = g_strchomp(q_file_read_or_empty(attribute));
+    g_autofree char *saved = *number != '\0' ? g_build_filename(PAGES_DIR, number, NULL) : NULL;
     size_t length = 0;
-    g_autofree char *page = q_file_read(path, PAGE_MAX_BYTES, &length, NULL);
+    g_autofree char *first =
+        saved != NULL ? q_file_read(saved, PAGE_MAX_BYTES, &length, NULL) : NULL;
+    g_autofree char *page = first == NULL ? q_file_read(path, PAGE_MAX_BYTES, &length, NULL) : NULL;
+    const char *data = first != NULL ? first : page;
+    GPtrArray *wwids = iscsi_text_wwids((const unsigned char *)data, data != NULL ? length : 0);
 
-    return iscsi_text_wwids((const unsigned char *)page, page != NULL ? length : 0);
+    if (saved != NULL && first == NULL && wwids->len > 0) {
+        save(saved, page, length);
+    }
+    return wwids;
 }
 
 /* A LUN that the target has removed has no WWID. */
@@ -98,5 +126,15 @@ scsi_disk_verify(const char *device, int timeout_ms)
     }
     q_warn("removing %s: its LUN is another disk now (WWID %s)", path, (char *)current->pdata[0]);
     scsi_disk_trigger(device, "device/delete");
+    g_autofree char *now = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_mono_ms());
+    save(REMOVAL_FILE, now, strlen(now));
     return SCSI_DISK_REMOVED;
+}
+
+int64_t
+scsi_disk_last_removal_ms(void)
+{
+    g_autofree char *text = q_file_read_or_empty(REMOVAL_FILE);
+
+    return g_ascii_strtoll(text, NULL, 10);
 }

@@ -17,6 +17,7 @@ typedef enum {
 /** scsi_disk_verify: asks the target, and removes a device that leads to another disk. A process
  *  that has it open gets errors from then on, and multipathd drops the path. */
 ScsiDiskState scsi_disk_verify(const char *device, int timeout_ms);
+int64_t scsi_disk_last_removal_ms(void); /* on this node, by the monotonic clock; 0: never */
 
 /* (transfer full) (element-type utf8): in udev's notation */
 GPtrArray *scsi_disk_scanned_wwids(const char *device);

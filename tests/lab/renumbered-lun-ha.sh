@@ -1,5 +1,5 @@
 #!/bin/bash
-# A LUN is renumbered while its HA VM is suspended by a network outage.
+# A LUN is renumbered while its HA VM is suspended by a network outage, and while VMs are copied or migrate.
 # shellcheck source=tests/lab/lun-lib.sh
 . "$(dirname "$0")/lun-lib.sh"
 lab_up 3
@@ -18,3 +18,28 @@ during 15 is_untouched bbbb; ok "the VM does not write to the other disk"
 value=$(counter)
 unmap 1 && map 1 aaaa && within 30 counter_exceeds "$value"; ok "it resumes by itself with its own disk"
 same "$(guest_pid 100)" "$pid" "in the same process"
+
+# swap VMID LUN FILE: between two requests of the VM, which therefore gets no error
+swap() { n pkill -STOP -F "/run/qemu-server/$1.pid" && unmap "$2" && map "$2" "$3"; n pkill -CONT -F "/run/qemu-server/$1.pid"; }
+# begin VMID COMMAND: in the background, until the task has begun to copy
+begin() { n sh -c "setsid sh -c '$2; echo exit \$?' > /run/$1.log 2>&1 &" && sleep 3; }
+for vmid in 103 104 105 106; do
+    n sh -c "head -c 8M /dev/urandom > $work/own$vmid; truncate -s 8M $work/other$vmid" && map $((vmid - 100)) own$vmid &&
+        n qm create $vmid --memory 32 "${guest_idle[@]}" --virtio0 direct:lun$((vmid - 100)) > /dev/null
+done
+n qm set 106 --virtio1 local:0.03,format=raw > /dev/null &&
+    n dd if=/dev/urandom of=/var/lib/vz/images/106/vm-106-disk-0.raw bs=1M count=30 conv=notrunc status=none &&
+    n sh -ec 'for vmid in 103 104 105 106; do qm start $vmid; done' > /dev/null
+ok "four more VMs run" || exit
+
+begin 106 'qm migrate 106 node2 --online 1 --with-local-disks 1 --bwlimit 500' && swap 106 6 other106
+begin 103 'qm disk move 103 virtio0 local --bwlimit 500' && swap 103 3 other103
+begin 104 'vzdump 104 --bwlimit 500' && swap 104 4 other104
+swap 105 5 other105
+is "$(run qm migrate 105 node2 --online 1)" "*exit [!0]*" "a VM does not migrate just after a renumbering"
+soon 60 "*is another disk now*exit [!0]*" "a disk move that was under way fails" n cat /run/103.log
+is "$(n qm config 103)" "*virtio0: direct:lun3*" "and the VM keeps its LUN"
+soon 60 "*is another disk now*exit [!0]*" "so does a backup" n cat /run/104.log
+isnt "$(n pvesm list local --content backup)" "*qemu-104*" "which leaves no archive"
+soon 30 "*exit [!0]*" "a migration is cancelled" n cat /run/106.log
+for vmid in 105 106; do soon 30 paused "VM $vmid is paused on its node" state $vmid; done

@@ -33,3 +33,7 @@ ok "a replaced host cannot write, and the others can"
 on node3 rm /run/held
 lab daemon start node3 apid
 within 90 on node3 test -e /etc/corosync/authkey.replaced; ok "it leaves the cluster"
+
+# As if it had been off since then, and did not know.
+lab daemon stop node3 apid && on node3 mv /etc/corosync/authkey.replaced /etc/corosync/authkey
+is "$(on node3 pvecm fetch-keys --token "$(on node1 pvecm token)" 2>&1)" "*nother host has replaced this one*" "it installs no new keys"

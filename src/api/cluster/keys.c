@@ -129,6 +129,8 @@ static const ApiParam token_member_key_params[] = {
 static const ApiColumn member_key_columns[] = {
     { "key", API_STRING, .doc = "Corosync's key in base64." },
     { "conf", API_STRING, .doc = "corosync.conf." },
+    { "hosts", API_STRING,
+      .doc = "IDs of the hosts that have been this member, the current one last." },
     { 0 },
 };
 

@@ -13,6 +13,7 @@
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/luns.h"
 #include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -462,9 +463,10 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, G
     limit_size(copy, key, node);
     keep_thin(copy, volume, node);
     Effect mirror = { EFFECT_MIRROR, .subject = key, .volume = source, .target = volume };
-    int64_t bytes = 0;
+    int64_t bytes = 0, began_ms = q_clock_mono_ms();
     if (!operation_record(vmid, &mirror, error)
-        || !fill_target(copy, key, volume, node, &bytes, error)) {
+        || !fill_target(copy, key, volume, node, &bytes, error)
+        || !guest_luns_confirm(copy->call, began_ms, error)) {
         return false;
     }
     double gib = (double)bytes / (1 << 30);

@@ -7,6 +7,7 @@
 #include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
 #include "guest/disk/tracking.h"
+#include "guest/volume/luns.h"
 #include "sys/clock.h"
 
 /*
@@ -122,7 +123,9 @@ mirror_disks(const Source *source, GError **error)
 static bool
 go_ahead(Source *source, GError **error)
 {
+    /* The target has just recorded the WWIDs that the LUNs have now. */
     return copy_ahead(source, error) && migrate_wait_for_target(source, error)
+           && guest_luns_confirm(&source->job->call, source->began_ms, error)
            && mirror_disks(source, error);
 }
 

@@ -1,5 +1,6 @@
 #include "guest/node/lun_watch.h"
 #include "guest/effects.h"
+#include "guest/operation/operation.h"
 #include "guest/power/lifecycle.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/lun_fault.h"
@@ -8,10 +9,28 @@
 #include "guest/volume/luns.h"
 #include "storage/san_device.h"
 #include "sys/log.h"
+#include "sys/wait.h"
+
+enum { CANCEL_MS = 5000, POLL_MS = 100 };
+
+/* A VM cannot be paused during a migration. */
+static void
+cancel_migration(uint32_t vmid)
+{
+    pid_t worker = operation_worker(vmid, OPERATION_MIGRATE);
+    QWait wait = q_wait_begin(CANCEL_MS, POLL_MS);
+
+    if (worker != 0 && kill(worker, SIGTERM) == 0) {
+        q_warn("cancelling the migration of VM %u, whose LUN is another disk now", vmid);
+        while (operation_worker(vmid, OPERATION_MIGRATE) == worker && q_wait_pause(&wait, NULL)) {
+        }
+    }
+}
 
 static bool
 pause_if_running(const GuestCall *call, GError **error)
 {
+    cancel_migration(call->vmid);
     g_autofree char *status = guest_qmp_status(call->vmid, error);
 
     if (g_strcmp0(status, "running") != 0) {

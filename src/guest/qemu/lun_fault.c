@@ -1,13 +1,14 @@
 #include "guest/qemu/lun_fault.h"
 #include <unistd.h>
 #include "guest/qemu/process.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 
 #define FAULT_FILE Q_GUEST_RUN_DIR "/%u.lun-fault"
 #define PAUSE_FILE Q_GUEST_RUN_DIR "/%u.lun-pause"
-#define USER_FILE Q_GUEST_RUN_DIR "/%u.lun-user"
+#define USER_FILE Q_GUEST_RUN_DIR "/%u.lun-user" /* the monotonic time in ms of the last fault */
 
 /* @text: (nullable): NULL removes the file */
 static void
@@ -28,6 +29,21 @@ lun_fault_note(uint32_t vmid, const char *reason)
     g_autofree char *path = g_strdup_printf(FAULT_FILE, vmid);
 
     set_file(path, reason);
+    if (reason != NULL) {
+        g_autofree char *user = g_strdup_printf(USER_FILE, vmid);
+        g_autofree char *now = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_mono_ms());
+
+        set_file(user, now);
+    }
+}
+
+int64_t
+lun_fault_last_ms(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(USER_FILE, vmid);
+    g_autofree char *text = q_file_read_or_empty(path);
+
+    return g_ascii_strtoll(text, NULL, 10);
 }
 
 char *

@@ -7,6 +7,7 @@
 /** lun_fault_note: @reason: (nullable): NULL removes the note */
 void lun_fault_note(uint32_t vmid, const char *reason);
 
+int64_t lun_fault_last_ms(uint32_t vmid);            /* by the monotonic clock; 0: never */
 char *lun_fault_read(uint32_t vmid);                 /* (transfer full) (nullable): the reason */
 bool lun_fault_check(uint32_t vmid, GError **error); /* Errors: Q_ERROR_IO, with the reason */
 

@@ -162,22 +162,37 @@ verification_free(gpointer data)
     g_free(data);
 }
 
-/* A device that is gone only returns errors, and the guest may have a mirror of it. */
-static void
+/* A device that is gone only returns errors, and the guest may have a mirror of it.
+ * Returns: whether all LUNs have responded */
+static bool
 verify_devices(const GuestCall *call)
 {
     Verification *verification = g_new0(Verification, 1);
 
     if (guest_process(call->vmid, &verification->process)
         && !storage_within(VERIFY_MS, verify, verification, verification_free)) {
-        return;
+        return false;
     }
     if (verification->devices.gone != NULL) {
         g_autofree char *text = guest_luns_explain_gone(verification->devices.gone);
 
         guest_say(call, "WARN: VM %u: %s", call->vmid, text);
     }
+    bool have_responded = !verification->devices.is_silent;
     verification_free(verification);
+    return have_responded;
+}
+
+/* The failed request would wait for the target, and go to whichever disk that returns with. */
+static bool
+check_devices(const GuestCall *call, GError **error)
+{
+    g_autofree char *status = !verify_devices(call) ? guest_qmp_status(call->vmid, NULL) : NULL;
+
+    return g_strcmp0(status, "io-error") != 0
+           || q_set_error(error, Q_ERROR_IO,
+                          "cannot identify a LUN of VM %u: its target does not respond",
+                          call->vmid);
 }
 
 /* A device is "scsi0", or "/machine/peripheral/virtio0/virtio-backend". */
@@ -222,7 +237,26 @@ guest_luns_check(const GuestCall *call, GError **error)
 {
     g_autoptr(JsonObject) unknown = json_object_new();
 
-    verify_devices(call);
+    if (!check_devices(call, error)) {
+        return false;
+    }
     guest_luns_compare(call, unknown);
     return lun_fault_check(call->vmid, error) && check_unknown(call->vmid, unknown, error);
+}
+
+/* Another process may have removed a stale path first, so a removal counts for the whole node. */
+bool
+guest_luns_confirm(const GuestCall *call, int64_t since_ms, GError **error)
+{
+    if (!lun_fault_is_possible(call->vmid)) {
+        return true;
+    }
+    verify_devices(call);
+    guest_luns_compare(call, NULL);
+    return lun_fault_check(call->vmid, error)
+           && (MAX(lun_fault_last_ms(call->vmid), scsi_disk_last_removal_ms()) <= since_ms
+               || q_set_error(error, Q_ERROR_IO,
+                              "a LUN was renumbered meanwhile, so VM %u may have read another "
+                              "disk: try again",
+                              call->vmid));
 }

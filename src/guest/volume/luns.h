@@ -20,5 +20,9 @@ void guest_luns_compare(const GuestCall *call, JsonObject *unknown);
  *  kernel's paths that lead to other disks. Errors: the VM must not continue */
 bool guest_luns_check(const GuestCall *call, GError **error);
 
+/** guest_luns_confirm: before a copy of the running VM's disks counts, or the VM leaves the node.
+ *  Errors: a LUN may have been another disk after @since_ms, by the monotonic clock */
+bool guest_luns_confirm(const GuestCall *call, int64_t since_ms, GError **error);
+
 /** guest_luns_explain_gone: (transfer full). @device: as in SanDevices */
 char *guest_luns_explain_gone(const char *device);

@@ -3,7 +3,9 @@
 #include <unistd.h>
 #include "cluster/corosync_file.h"
 #include "cluster/corosync_key.h"
+#include "cluster/host_id.h"
 #include "cluster/join_token.h"
+#include "ops/cluster/hosts.h"
 #include "ops/cluster/tree.h"
 #include "ops/keys/node.h"
 #include "sys/clock.h"
@@ -39,7 +41,9 @@ rotation_serve_keys(CfsClient *cfs, const char *node, const char *token, GError 
     }
     g_autofree char *base64 = corosync_key_encode(key);
     JsonObject *response = q_json_with_string("key", base64);
+    g_autofree char *hosts = cluster_hosts_read(cfs, node);
     json_object_set_string_member(response, "conf", text);
+    json_object_set_string_member(response, "hosts", hosts);
     return response;
 }
 
@@ -97,6 +101,9 @@ rotation_fetch_keys(Ops *ops, const ClusterJoin *login, GError **error)
     }
     g_autofree char *present = q_file_read(COROSYNC_CONF_FILE, CONF_MAX_BYTES, NULL, error);
     g_autoptr(JsonObject) response = present != NULL ? request_keys(ops, login, error) : NULL;
+    if (response != NULL && host_id_is_replaced(q_json_string(response, "hosts", ""))) {
+        return q_set_error(error, Q_ERROR_DENIED, HOST_IS_REPLACED ". " HOST_IS_REPLACED_REMEDY);
+    }
     if (response == NULL || !install(ops, present, response, error)
         || !q_service_restart(COROSYNC_SERVICE, error)) {
         return false;
