@@ -69,7 +69,7 @@ if has iscsi; then
     n qm stop 100 && n multipath -f "${first##*scsi-}" && n systemctl stop multipathd.socket multipathd && n qm start 100 &&
         counter_advances storage /srv/aaaa 3
     is "$(n pvesm path "$first")" "/dev/disk/by-id/scsi-3*" "without multipath, it uses one path"
-    swap_luns 1 2;                              ok "its LUN is renumbered again"
+    swap_luns 1 2 && n iscsiadm -m session --rescan > /dev/null; ok "its LUN is renumbered again, and rescanned"
     is "$(n qm resume 100 2>&1)" "*stop the VM and start it again*" "it cannot continue, and a resume says why"
     soon 600 "*VM 100 is paused*stop the VM and start it again*" "so does the doctor" n sh -c 'pvecm doctor || true'
     untouched;                                  ok "the other disk is untouched"

@@ -43,3 +43,19 @@ soon 60 "*is another disk now*exit [!0]*" "so does a backup" n cat /run/104.log
 isnt "$(n pvesm list local --content backup)" "*qemu-104*" "which leaves no archive"
 soon 30 "*exit [!0]*" "a migration is cancelled" n cat /run/106.log
 for vmid in 105 106; do soon 30 paused "VM $vmid is paused on its node" state $vmid; done
+
+# Each of these LUNs would delay a serial check by five seconds.
+tgt2() { n tgtadm -C 2 --lld iscsi "$@"; }
+server=$(n sh -c 'setsid tgtd -C 2 -f --iscsi portal=10.77.0.1:3261 > /dev/null 2>&1 & echo $!')
+within 30 tgt2 -m target -o new -t 1 -T $target-2 && tgt2 -m target -o bind -t 1 -I ALL &&
+    n pvesm add iscsidirect second --portal 10.77.0.1:3261 --target $target-2 &&
+    n qm create 101 --memory 32 "${guest_idle[@]}" > /dev/null
+for lun in $(seq 10); do
+    n truncate -s 1M "$work/second$lun" && tgt2 -m logicalunit -o new -t 1 -l "$lun" -b "$work/second$lun" &&
+        n qm set 101 "--virtio$lun" "second:lun$lun" > /dev/null
+done
+n qm create 107 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun2 > /dev/null && n qm start 101 > /dev/null && n qm start 107 > /dev/null &&
+    n kill -STOP "$server" && sleep 11 && swap 107 2 dddd
+soon 25 paused "a target that hangs does not delay the check of another" state 107
+n qm suspend 107 && swap 107 2 cccc && during 15 lab_says paused state 107; ok "a user's pause outlasts the fault"
+n kill -CONT "$server"

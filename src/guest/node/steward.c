@@ -339,10 +339,7 @@ look_at_balloons(gpointer data)
 static void
 check_luns(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
 {
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-
-    g_task_return_pointer(task, cfs != NULL ? guest_lun_round(cfs) : NULL,
-                          cfs != NULL ? (GDestroyNotify)json_object_unref : NULL);
+    g_task_return_pointer(task, guest_lun_round(program), (GDestroyNotify)json_object_unref);
 }
 
 static void
@@ -352,7 +349,7 @@ checked_luns(GObject *source, GAsyncResult *result, gpointer data)
     g_autoptr(JsonObject) luns = g_task_propagate_pointer(G_TASK(result), NULL);
 
     steward->checks_luns = false;
-    if (luns != NULL && steward->watch != NULL && !json_object_equal(luns, steward->luns)) {
+    if (steward->watch != NULL && !json_object_equal(luns, steward->luns)) {
         g_autoptr(GList) vmids = json_object_get_members(luns);
 
         for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {

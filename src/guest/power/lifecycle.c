@@ -478,7 +478,11 @@ guest_pause(const GuestCall *call, GError **error)
 {
     g_autoptr(Operation) operation = begin_pause(call, error);
 
-    return operation != NULL && tell_qemu(call, "stop", error);
+    if (operation == NULL || !tell_qemu(call, "stop", error)) {
+        return false;
+    }
+    lun_fault_note_pause(call->vmid, false); /* the pause is this caller's now */
+    return true;
 }
 
 /* A guest that sleeps does not heed `cont`; one that has powered off has nothing to go on with. */

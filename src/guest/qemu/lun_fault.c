@@ -60,7 +60,7 @@ lun_fault_check(uint32_t vmid, GError **error)
 {
     g_autofree char *reason = lun_fault_read(vmid);
 
-    return reason == NULL || q_set_error(error, Q_ERROR_IO, "VM %u: %s", vmid, reason);
+    return reason == NULL || q_set_error(error, Q_ERROR_IO, "%s", reason);
 }
 
 void

@@ -16,7 +16,7 @@ void guest_luns_record(const GuestCall *call, const GuestSection *section);
  *  @unknown: (nullable): receives the reason for that, by the drive's key */
 void guest_luns_compare(const GuestCall *call, JsonObject *unknown);
 
-/** guest_luns_check: before a paused VM continues. It also removes the
+/** guest_luns_check: before a VM continues or hibernates. It also removes the
  *  kernel's paths that lead to other disks. Errors: the VM must not continue */
 bool guest_luns_check(const GuestCall *call, GError **error);
 
