@@ -19,6 +19,9 @@ bool monitor_check_replicas(const MonitorCluster *cluster,
 /* "node/": nodes that are down, and node conditions */
 bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
 
+#define MONITOR_LUN_FAULT_FIELD "lun-fault"
+#define MONITOR_LUN_FAULT_REMEDY                                                                   \
+    "Do as the message says. The VM may have used the other disk meanwhile, so check both disks."
 #define MONITOR_CORRUPT_DISK_FIELD "corrupt-disk"
 #define MONITOR_CORRUPT_DISK_REMEDY                                                                \
     "Stop the VM. If that disk is replicated, start the VM again: HA then uses the replica, and "  \

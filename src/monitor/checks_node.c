@@ -116,12 +116,11 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     g_autofree char *title =
         g_strdup_printf("VM %s is paused on node '%s': %s", vmid, node, pause->cause);
     g_autofree char *end = g_strdup_printf("VM %s is no longer paused on node '%s'", vmid, node);
-    g_autofree char *body = g_strdup_printf(
-        "%s.\n%s\n", title,
-        is_corrupt ? MONITOR_CORRUPT_DISK_REMEDY
-        : pause->has_lun_fault
-            ? "If the VM has used another disk meanwhile, check the contents of both."
-        : strcmp(pause->state, "io-error") == 0 ? "Free space on its storage, or repair the "
+    g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
+                                            is_corrupt             ? MONITOR_CORRUPT_DISK_REMEDY
+                                            : pause->has_lun_fault ? MONITOR_LUN_FAULT_REMEDY
+                                            : strcmp(pause->state, "io-error") == 0
+                                                ? "Free space on its storage, or repair the "
                                                   "storage. The VM then resumes within a minute."
                                                 : "Check its console, then reset or restart it.");
     NotifyEvent *event = notify_event_new("vm-paused", node, NOTIFY_ERROR, title, body);
@@ -130,6 +129,7 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     if (is_corrupt) {
         notify_event_set_field(event, MONITOR_CORRUPT_DISK_FIELD, pause->corrupt);
     }
+    notify_event_set_field(event, MONITOR_LUN_FAULT_FIELD, pause->has_lun_fault ? "1" : NULL);
     notify_findings_add(findings, key, 0, 0, event, end);
 }
 

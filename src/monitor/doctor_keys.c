@@ -10,8 +10,8 @@ static void
 add_missed(Doctor *doctor, Severity severity, const char *node, const char *member)
 {
     g_autofree char *remedy =
-        g_strdup_printf("Run 'pvecm fetch-keys %s' on node '%s'. If that node was removed from the "
-                        "cluster, reinstall it instead.",
+        g_strdup_printf("Run 'pvecm fetch-keys %s' on node '%s'. If that host was removed from the "
+                        "cluster or replaced, reinstall it instead.",
                         member, node);
     JsonObject *row =
         finding_add(doctor, severity, "keys", remedy,

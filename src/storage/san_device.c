@@ -38,9 +38,9 @@ verify_path(const char *link, SanDevices *devices)
     g_autoptr(GPtrArray) scanned = scsi_disk_scanned_wwids(disk);
 
     devices->has_luns = true;
-    return scanned->len == 0                ? SCSI_DISK_SAME
-           : !g_str_equal(state, "running") ? SCSI_DISK_SILENT
-                                            : scsi_disk_verify(disk, INQUIRY_MS);
+    return scanned->len == 0 || devices->only_finds ? SCSI_DISK_SAME
+           : !g_str_equal(state, "running")         ? SCSI_DISK_SILENT
+                                                    : scsi_disk_verify(disk, INQUIRY_MS);
 }
 
 /* (transfer full) (element-type utf8): the links to the devices below @sysfs */

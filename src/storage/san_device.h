@@ -8,6 +8,7 @@
  */
 
 typedef struct {
+    bool only_finds; /* set before: no target is asked, so only @has_luns counts */
     char *gone;      /* (nullable): an open device that can never be used again */
     bool needs_scan; /* a multipath device may find its LUN under another number */
     bool is_silent;  /* the only path to a LUN does not respond */

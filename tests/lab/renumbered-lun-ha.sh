@@ -44,6 +44,23 @@ isnt "$(n pvesm list local --content backup)" "*qemu-104*" "which leaves no arch
 soon 30 "*exit [!0]*" "a migration is cancelled" n cat /run/106.log
 for vmid in 105 106; do soon 30 paused "VM $vmid is paused on its node" state $vmid; done
 
+# The VM loses its LUN while its memory is sent.
+n sh -c "cp $work/boot $work/own108; truncate -s 1M $work/own108 $work/other108" && map 8 own108 &&
+    n qm create 108 --memory 16 --vga none --virtio0 direct:lun8 > /dev/null && n qm start 108 > /dev/null &&
+    begin 108 'qm migrate 108 node2 --online 1 --bwlimit 30' && within 30 n grep -q 'starting online' /run/108.log &&
+    unmap 8 && within 30 lab_says io-error state 108 && within 120 n grep -q '^exit' /run/108.log && map 8 other108
+ok "a migration ends while a LUN is missing"
+during 12 is_untouched other108; ok "and the VM does not write to the next disk"
+unmap 8 && map 8 own108 &&
+    within 30 lab_says running state 108 "$(guest_node 108)" && on "$(guest_node 108)" qm stop 108
+ok "it resumes by itself with its own"
+n sh -c "cp $work/boot $work/own109; truncate -s 1M $work/own109 $work/other109" && map 9 own109 &&
+    n qm create 109 --memory 16 --vga none --virtio0 direct:lun9 > /dev/null && n qm start 109 > /dev/null &&
+    begin 109 'qm migrate 109 node2 --online 1 --bwlimit 10' && within 30 n grep -q 'starting online' /run/109.log &&
+    unmap 9 && within 30 lab_says io-error state 109 && map 9 other109 && within 120 n grep -q '^exit' /run/109.log &&
+    during 3 is_untouched other109
+ok "nor does a VM whose migration is cancelled for that reason"
+
 # Each of these LUNs would delay a serial check by five seconds.
 tgt2() { n tgtadm -C 2 --lld iscsi "$@"; }
 server=$(n sh -c 'setsid tgtd -C 2 -f --iscsi portal=10.77.0.1:3261 > /dev/null 2>&1 & echo $!')
@@ -59,3 +76,6 @@ n qm create 107 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun2 > /dev/null
 soon 25 paused "a target that hangs does not delay the check of another" state 107
 n qm suspend 107 && swap 107 2 cccc && during 15 lab_says paused state 107; ok "a user's pause outlasts the fault"
 n kill -CONT "$server"
+
+n pvesm remove direct 2> /dev/null && n pvesm add iscsidirect direct --portal 10.77.0.1:3261 --target $target-2 && n qm resume 107
+ok "a VM stays with its target if the storage's ID is given to another"

@@ -19,7 +19,7 @@ is "$(run qm reset 100)" "*virtio0*is another disk now*exit [!0]*" "nor is it re
 is "$(run qm suspend 100 --todisk 1)" "*virtio0*is another disk now*exit [!0]*" "nor hibernated"
 soon 30 paused "the idle VM is paused" state 101
 is "$(run vzdump 101)" "*scsi1 (direct:lun2) is another disk now*exit [!0]*" "the other disk is not backed up as its own"
-soon 30 "*VM 101 is paused*scsi1 (direct:lun2) is another disk now*" "the doctor says why" run pvecm doctor
+soon 30 "*VM 101 is paused*scsi1 (direct:lun2) is another disk now*check both disks*" "the doctor says why" run pvecm doctor
 is_untouched bbbb; ok "the other disk is untouched"
 
 value=$(counter)

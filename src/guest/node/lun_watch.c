@@ -3,10 +3,10 @@
 #include "guest/operation/operation.h"
 #include "guest/power/lifecycle.h"
 #include "guest/qemu/frozen.h"
-#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/luns.h"
+#include "storage/lun_fault.h"
 #include "storage/san_device.h"
 #include "sys/log.h"
 #include "sys/wait.h"
@@ -146,7 +146,7 @@ start_check(const char *program, uint32_t vmid)
         return;
     }
     if (!lun_fault_is_possible(vmid)) {
-        end_check(vmid, follow_devices(vmid)); /* this finds out whether it has LUNs */
+        end_check(vmid, follow_devices(vmid)); /* an older release may have started it */
         return;
     }
     while (count_busy() > CHECKS_MAX) {

@@ -4,8 +4,8 @@
 #include "guest/operation/restore_guard.h"
 #include "guest/qemu/corrupt.h"
 #include "guest/qemu/graph_permit.h"
-#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/process.h"
+#include "storage/lun_fault.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "task/task.h"
@@ -299,6 +299,12 @@ settle(Operation *operation, GError **error)
     return true;
 }
 
+static bool
+check_disks(uint32_t vmid, GError **error)
+{
+    return corrupt_check_vm(vmid, error) && (!guest_running(vmid) || lun_fault_check(vmid, error));
+}
+
 /* @pushed: (transfer full) */
 static Operation *
 enter(Operation *pushed, int wait_ms, GError **error)
@@ -309,9 +315,7 @@ enter(Operation *pushed, int wait_ms, GError **error)
     bool needs_disks = (operation->row->flags & OPERATION_NEEDS_DISKS) != 0;
 
     if (!undo_check_table(&operation->call, error)
-        || (needs_disks
-            && !(corrupt_check_vm(operation->call.vmid, error)
-                 && lun_fault_check(operation->call.vmid, error)))
+        || (needs_disks && !check_disks(operation->call.vmid, error))
         || !take_locks(operation, wait_ms, error)
         || (replicates && !restore_guard_check_replication(&operation->call, error))
         || !settle(operation, error)

@@ -15,12 +15,12 @@
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/kill_mark.h"
-#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/luns.h"
 #include "storage/activation.h"
+#include "storage/lun_fault.h"
 #include "sys/clock.h"
 
 #define STOP_S 60

@@ -12,6 +12,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
+#include "storage/lun_fault.h"
 #include "sys/clock.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"
@@ -444,12 +445,26 @@ ends_migration(Qmp *qmp)
     return g_strcmp0(status, "finish-migrate") == 0;
 }
 
+static bool
+needs_lun_check(Qmp *qmp)
+{
+    g_autofree char *status =
+        lun_fault_is_possible(qmp->vmid) ? qmp_status(qmp, QMP_COMMAND_MS, NULL) : NULL;
+
+    return g_strcmp0(status, "io-error") == 0
+           || (g_strcmp0(status, "paused") == 0 && !lun_fault_check(qmp->vmid, NULL));
+}
+
 bool
 qmp_let_run(Qmp *qmp, GError **error)
 {
     int64_t deadline_ms = q_clock_mono_ms() + QMP_COMMAND_MS;
     bool again = true;
 
+    if (needs_lun_check(qmp)) {
+        lun_fault_note_pause(qmp->vmid, true);
+        return true;
+    }
     for (;;) {
         g_autoptr(GError) refused = NULL;
 

@@ -5,8 +5,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/qemu/corrupt.h"
-#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/qmp.h"
+#include "storage/lun_fault.h"
 
 enum { INPUT_MAX_BYTES = 4 << 20 };
 

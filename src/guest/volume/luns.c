@@ -1,17 +1,18 @@
 #include "guest/volume/luns.h"
+#include <string.h>
 #include "guest/config/file.h"
 #include "guest/core/volumes.h"
-#include "guest/qemu/lun_fault.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
 #include "storage/deadline.h"
 #include "storage/iscsi.h"
+#include "storage/lun_fault.h"
 #include "storage/san_device.h"
 #include "storage/scsi_disk.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
-#define RECORD_FILE Q_GUEST_RUN_DIR "/%u.luns" /* JSON: volume ID -> WWID */
+#define RECORD_FILE Q_GUEST_RUN_DIR "/%u.luns" /* JSON: record_key() -> WWID */
 
 enum { VERIFY_MS = 5000, QMP_MS = 3000 };
 
@@ -34,19 +35,46 @@ attached_volume(const GuestSection *section, const char *key)
                : NULL;
 }
 
+/* (transfer full). QEMU stays with its target if the storage's ID is given to another. */
+static char *
+record_key(StorageSet *set, const char *volume)
+{
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    const QSection *section = storage_set_section(set, id, NULL);
+
+    return section != NULL ? g_strjoin(" ", volume, q_section_get(section, "portal", ""),
+                                       q_section_get(section, "target", ""), NULL)
+                           : g_strdup(volume);
+}
+
+static void
+find_devices(uint32_t vmid)
+{
+    g_auto(SanDevices) devices = { .only_finds = true };
+    GuestProcess process;
+
+    if (guest_process(vmid, &process)) {
+        san_devices_verify(process.pid, &devices);
+    }
+    if (devices.has_luns) {
+        lun_fault_note_possible(vmid);
+    }
+}
+
 /* @known: (nullable): the earlier record, whose LUNs QEMU has kept open */
 static void
 add_lun(const GuestCall *call, StorageSet *set, const char *volume, JsonObject *known,
         JsonObject *record)
 {
-    const char *wwid = known != NULL ? q_json_string(known, volume, NULL) : NULL;
+    g_autofree char *name = record_key(set, volume);
+    const char *wwid = known != NULL ? q_json_string(known, name, NULL) : NULL;
     g_autoptr(GError) error = NULL;
     g_autoptr(GPtrArray) wwids = wwid == NULL ? iscsi_volume_wwids(set, volume, &error) : NULL;
 
     if (error != NULL) {
         guest_say(call, "a renumbering of '%s' will not be noticed: %s", volume, error->message);
     }
-    q_json_set_optional(record, volume, wwids != NULL && wwids->len > 0 ? wwids->pdata[0] : wwid);
+    q_json_set_optional(record, name, wwids != NULL && wwids->len > 0 ? wwids->pdata[0] : wwid);
 }
 
 void
@@ -58,6 +86,7 @@ guest_luns_record(const GuestCall *call, const GuestSection *section)
     g_autoptr(JsonObject) known = read_record(call->vmid), record = json_object_new();
     g_autoptr(GError) error = NULL;
 
+    find_devices(call->vmid);
     for (guint i = 0; set != NULL && i < keys->len; i++) {
         g_autofree char *volume = attached_volume(section, keys->pdata[i]);
 
@@ -81,7 +110,8 @@ compare_lun(StorageSet *set, const GuestSection *section, const char *key, JsonO
             char **reason, GError **error)
 {
     g_autofree char *volume = attached_volume(section, key);
-    const char *wwid = volume != NULL ? q_json_string(record, volume, NULL) : NULL;
+    g_autofree char *name = volume != NULL ? record_key(set, volume) : NULL;
+    const char *wwid = name != NULL ? q_json_string(record, name, NULL) : NULL;
 
     if (wwid == NULL) {
         return true;

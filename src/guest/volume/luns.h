@@ -11,7 +11,7 @@
  *  it before and after QEMU opens a disk, because a LUN may change while it is detached. */
 void guest_luns_record(const GuestCall *call, const GuestSection *section);
 
-/** guest_luns_compare: compares those with the target's, and updates guest/qemu/lun_fault.h.
+/** guest_luns_compare: compares those with the target's, and updates storage/lun_fault.h.
  *  The note stays as it is if a LUN cannot be identified.
  *  @unknown: (nullable): receives the reason for that, by the drive's key */
 void guest_luns_compare(const GuestCall *call, JsonObject *unknown);

@@ -1,6 +1,5 @@
-#include "guest/qemu/lun_fault.h"
+#include "storage/lun_fault.h"
 #include <unistd.h>
-#include "guest/qemu/process.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -52,7 +51,7 @@ lun_fault_read(uint32_t vmid)
     g_autofree char *path = g_strdup_printf(FAULT_FILE, vmid);
     g_autofree char *reason = q_file_read_or_empty(path);
 
-    return *reason != '\0' && guest_running(vmid) ? g_steal_pointer(&reason) : NULL;
+    return *reason != '\0' ? g_steal_pointer(&reason) : NULL;
 }
 
 bool
