@@ -378,6 +378,7 @@ static const struct {
     { "POST /cluster/config/member-key", NULL, "for a node that has missed a key rotation" },
     { "POST /cluster/config/token-member-key", NULL, "the same by a one-time token" },
     { "DELETE /cluster/config/nodes/{node}", "rotate-keys", "replaces the keys that it knows" },
+    { "POST /cluster/config/join", "rotate-keys", "replaces the keys that a replaced host knows" },
     { "POST /cluster/config/links", NULL, "pvecm addlink as a task" },
     { "POST /cluster/config/qdevice", NULL, "pvecm qdevice setup as a task" },
     { "DELETE /cluster/config/qdevice", NULL, "pvecm qdevice remove as a task" },
