@@ -50,6 +50,8 @@ n sh -c "cp $work/boot $work/own108; truncate -s 1M $work/own108 $work/other108"
     begin 108 'qm migrate 108 node2 --online 1 --bwlimit 30' && within 30 n grep -q 'starting online' /run/108.log &&
     unmap 8 && within 30 lab_says io-error state 108 && within 120 n grep -q '^exit' /run/108.log && map 8 other108
 ok "a migration ends while a LUN is missing"
+same "$(n grep -c 'VM 108 is paused by an I/O error' /var/log/quorate/quorate-lrmd.log)" 1 "its end does not repeat the failed write"
+soon 30 "*VM 108 is paused*" "the doctor still reports the VM" run pvecm doctor
 during 12 is_untouched other108; ok "and the VM does not write to the next disk"
 unmap 8 && map 8 own108 &&
     within 30 lab_says running state 108 "$(guest_node 108)" && on "$(guest_node 108)" qm stop 108
@@ -65,12 +67,14 @@ ok "nor does a VM whose migration is cancelled for that reason"
 tgt2() { n tgtadm -C 2 --lld iscsi "$@"; }
 server=$(n sh -c 'setsid tgtd -C 2 -f --iscsi portal=10.77.0.1:3261 > /dev/null 2>&1 & echo $!')
 within 30 tgt2 -m target -o new -t 1 -T $target-2 && tgt2 -m target -o bind -t 1 -I ALL &&
-    n pvesm add iscsidirect second --portal 10.77.0.1:3261 --target $target-2 &&
     n qm create 101 --memory 32 "${guest_idle[@]}" > /dev/null
+disks=()
 for lun in $(seq 10); do
-    n truncate -s 1M "$work/second$lun" && tgt2 -m logicalunit -o new -t 1 -l "$lun" -b "$work/second$lun" &&
-        n qm set 101 "--virtio$lun" "second:lun$lun" > /dev/null
+    n truncate -s 1M "$work/second$lun" && tgt2 -m logicalunit -o new -t 1 -l "$lun" -b "$work/second$lun"
+    disks+=("--virtio$lun" "second:lun$lun")
 done
+n pvesm add iscsidirect second --portal 10.77.0.1:3261 --target $target-2 && n qm set 101 "${disks[@]}" > /dev/null
+ok "a VM has ten LUNs on a second target"
 n qm create 107 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun2 > /dev/null && n qm start 101 > /dev/null && n qm start 107 > /dev/null &&
     n kill -STOP "$server" && sleep 11 && swap 107 2 dddd
 soon 25 paused "a target that hangs does not delay the check of another" state 107

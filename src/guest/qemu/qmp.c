@@ -446,11 +446,31 @@ ends_migration(Qmp *qmp)
 }
 
 static bool
+has_failed_request(Qmp *qmp)
+{
+    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-block", NULL, QMP_COMMAND_MS, NULL);
+    JsonArray *rows = q_json_rows(answer);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (!g_str_equal(q_json_string(row, "io-status", "ok"), "ok")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A migration that reaches the switchover replaces the status "io-error". */
+static bool
 needs_lun_check(Qmp *qmp)
 {
     g_autofree char *status =
         lun_fault_is_possible(qmp->vmid) ? qmp_status(qmp, QMP_COMMAND_MS, NULL) : NULL;
 
+    if (g_strcmp0(status, "finish-migrate") == 0 || g_strcmp0(status, "postmigrate") == 0) {
+        return has_failed_request(qmp);
+    }
     return g_strcmp0(status, "io-error") == 0
            || (g_strcmp0(status, "paused") == 0 && !lun_fault_check(qmp->vmid, NULL));
 }
