@@ -7,7 +7,7 @@
  * members run a release with a higher format version, and never falls. Whatever is new in version
  * N is used only in a cluster of version N. This module has the rules and their messages.
  */
-#define FORMAT_VERSION 5
+#define FORMAT_VERSION 6
 #define FORMAT_VERSION_IMPLICIT 4 /* of a cluster that has committed no version */
 #define FORMAT_VERSION_UNNAMED 2  /* at most, of a node that does not publish its release */
 

@@ -28,7 +28,7 @@ on node1 pvecm create lab --nodeid 5 --link0 10.77.0.1 --link1 10.77.1.1 > /dev/
 ok "a cluster is formed, by the node id that was asked for"
 is "$(on node1 ls /etc/pve/before)" /etc/pve/before "the tree is kept"
 is "$(on node1 pvecm create lab 2>&1)" "cluster config '/etc/pve/corosync.conf' already exists" "not twice"
-is "$(on node1 pvecm status)" "*Cluster version:  5*Quorate:          Yes*" "it is quorate, and has this release's version"
+is "$(on node1 pvecm status)" "*Cluster version:  6*Quorate:          Yes*" "it is quorate, and has this release's version"
 # shellcheck disable=SC2016
 is "$(on node1 bash -c 'diff <(corosync-quorumtool -siH | grep -v ^Date) <(pvecm status | sed 1,8d | grep -v ^Date)')" "" "the status is what corosync-quorumtool prints, byte for byte"
 
