@@ -47,6 +47,7 @@ test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap
 test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('error-reasons', find_program('house/test-error-reasons'), suite: 'house', args: [meson.project_source_root()])
 test('citations', find_program('house/test-citations'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('intended', find_program('house/test-intended'), suite: 'house')
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('repository', find_program('house/test-repository'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('check', find_program('house/test-check'), suite: 'house', timeout: 120)

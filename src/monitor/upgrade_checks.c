@@ -118,9 +118,9 @@ static const Check checks[] = {
       "Give --inherit 1 to ha-manager add and pvesr, and all keys to --ha, where a script relies on that.",
       .first = UPGRADE_FROM_0_4 },
 
-    { UPGRADE_FROM_0_3, "one-release", { "pve/corosync.conf", "nodeid:(?s:.*)nodeid:" },
+    { UPGRADE_FROM_0_4, "one-release", { "pve/corosync.conf", "nodeid:(?s:.*)nodeid:" },
       "Running nodes may differ by only one release, so this cluster cannot be upgraded in one step",
-      "Upgrade every node to 0.4.0 first." },
+      "Upgrade every node to 0.5.0 first, one release at a time." },
     { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", NULL, is_unencrypted },
       "type=insecure and migration_unsecure take effect, so memory and disks are sent without encryption",
       "Remove it to keep the encryption." },

@@ -5,10 +5,9 @@
 here=$(cd "$(dirname "$0")" && pwd)
 lab_tolerance_s=15
 
-# responses STEP [FILE]: responses.py on node1. Its record is /mnt/shared/responses.json.
+# responses STEP [FILE]: responses.py on node1, which prints each failure or difference. Its record is /mnt/shared/responses.json.
 responses() {
-    on node1 python3 -B "$here/responses.py" "$RELEASE/source" "$(lab password)" "$1" /mnt/shared/responses.json "${@:2}" 2>&1 | sed 's/^/# /'
-    return "${PIPESTATUS[0]}"
+    on node1 python3 -B "$here/responses.py" "$RELEASE/source" "$(lab password)" "$1" /mnt/shared/responses.json "${@:2}" 2>&1
 }
 
 # populate: both labs get the same objects

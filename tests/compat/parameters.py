@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
-"""parameters.py OLD NEW: compares two OpenAPI documents.
+"""parameters.py refused|ungated OLD NEW: compares two OpenAPI documents.
 
-Prints the methods, parameters and values of OLD that NEW would refuse,
-and those that NEW accepts in a mixed cluster although OLD lacks them.
+refused  prints the methods, parameters and values of OLD that NEW would refuse
+ungated  prints those that NEW accepts in a mixed cluster although OLD lacks them
 """
 import json
 import math
 import sys
 from pathlib import Path
+
+HERE = Path(__file__).parent
+# Release 0.N.0 has format version N. Only a higher cluster version keeps something from its nodes.
+RELEASED_FORMAT = int((HERE / "releases").read_text().splitlines()[-1].split(".")[1])
 
 
 def methods(path):
@@ -20,7 +24,7 @@ def methods(path):
             for body in method.get("requestBody", {}).get("content", {}).values():
                 schemas |= body["schema"].get("properties", {})
                 required |= set(body["schema"].get("required", []))
-            found[f"{verb.upper()} {template}"] = schemas, required, method.get("x-cluster-version")
+            found[f"{verb.upper()} {template}"] = schemas, required, method.get("x-cluster-version", 0)
     return found
 
 
@@ -41,12 +45,13 @@ def differences(old, new):
 
 def additions(name, old, new):
     """Yields what the schema `new` of a parameter or key accepts beyond `old` without a cluster version."""
-    if "x-cluster-version" in new and "x-new-values" not in new:
+    is_gated = new.get("x-cluster-version", 0) > RELEASED_FORMAT
+    if is_gated and "x-new-values" not in new:
         return
     if old is None:
         yield name
         return
-    gated = new.get("x-new-values", "").split()
+    gated = new.get("x-new-values", "").split() if is_gated else []
     if "enum" in old:
         yield from (f"{name}={value}" for value in new.get("enum", ["any"])
                     if value not in old["enum"] and value not in gated)
@@ -59,7 +64,7 @@ def additions(name, old, new):
 
 def ungated(old, new):
     for name, (schemas, _, version) in new.items():
-        if name.startswith("GET ") or version:
+        if name.startswith("GET ") or version > RELEASED_FORMAT:
             continue
         if name not in old:
             yield name
@@ -68,10 +73,9 @@ def ungated(old, new):
             yield from additions(f"{name} {key}", old[name][0].get(key), schema)
 
 
-released, current = methods(sys.argv[1]), methods(sys.argv[2])
-exempt = (Path(__file__).parent / "ungated.txt").read_text().splitlines()
-problems = list(differences(released, current))
-problems += [f"{item} is new: give it .since, or list it in ungated.txt"
-             for item in ungated(released, current) if item not in exempt]
-print(*problems, sep="\n", end="")
-sys.exit(bool(problems))
+released, current = methods(sys.argv[2]), methods(sys.argv[3])
+exempt = (HERE / "ungated.txt").read_text().splitlines()
+problems = differences(released, current) if sys.argv[1] == "refused" else (
+    f"{item} is new: give it .since, or list it in ungated.txt" for item in ungated(released, current) if item not in exempt)
+for problem in problems:
+    print(problem)

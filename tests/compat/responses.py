@@ -18,6 +18,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "api"))
 import check_responses  # noqa: E402
+import intended  # noqa: E402
 
 # Statistics and the state of other daemons arrive a little later, and later still on a busy machine.
 SETTLE_SECONDS = 120
@@ -115,7 +116,7 @@ def compare(record, expected):
         for name, facts in read().items():
             record.setdefault(name, set()).update(facts)
         problems = list(missing(record, expected))
-        if not any(problem.startswith("GET ") for problem in problems) or time.monotonic() > deadline:
+        if not any(problem.startswith("GET ") and not intended.covers(problem) for problem in problems) or time.monotonic() > deadline:
             return problems
         time.sleep(5)
 
@@ -130,7 +131,9 @@ def main():
     elif step == "compare":
         problems = compare(record, load(sys.argv[5]))
     Path(path).write_text(json.dumps({name: sorted(facts) for name, facts in record.items()}, indent=1))
-    print(f"{step}: {len(record)} commands and requests, {sum(map(len, record.values()))} facts", *problems, sep="\n")
+    print(f"# {step}: {len(record)} commands and requests, {sum(map(len, record.values()))} facts")
+    for problem in problems:
+        print(" ".join(problem.split()))
     return bool(problems)
 
 

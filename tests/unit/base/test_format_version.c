@@ -27,8 +27,7 @@ test_nodes(void)
         const char *refusal;
     } cases[] = {
         { 4, 1, "runs release 0.2.0 or older, and running nodes may differ by only one" },
-        { 4, 3, "Upgrade it to 0.4.0" },
-        { 4, 4, NULL },
+        { 4, 4, "Upgrade it to 0.5.0" },
         { 4, 5, NULL },
         { 4, 6, "more than one release ahead" },
         { 5, 3, "Upgrade it to the release of the other nodes" },
@@ -36,6 +35,9 @@ test_nodes(void)
         { 5, 5, NULL },
         { 5, 6, NULL },
         { 5, 7, "more than one release ahead" },
+        { 6, 5, "cannot take part in a cluster of version 6" },
+        { 6, 6, NULL },
+        { 6, 7, NULL },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
@@ -51,29 +53,29 @@ test_nodes(void)
 static void
 test_mixed_cluster(void)
 {
-    g_autoptr(ClusterVersion) sent = cluster_version_new(4);
+    g_autoptr(ClusterVersion) sent = cluster_version_new(5);
     g_autoptr(GError) error = NULL;
 
-    cluster_version_add(sent, "new", 5);
-    cluster_version_add(sent, "old", 4);
-    cluster_version_add(sent, "older", 3);
+    cluster_version_add(sent, "new", 6);
+    cluster_version_add(sent, "old", 5);
+    cluster_version_add(sent, "older", 4);
     cluster_version_add(sent, "off", 0);
     g_autoptr(JsonObject) json = cluster_version_json(sent);
     g_autoptr(ClusterVersion) cluster = cluster_version_from_json(json);
 
-    g_assert_true(cluster_version_check(cluster, 4, "x", NULL));
-    g_assert_false(cluster_version_check(cluster, 5, "x", &error));
+    g_assert_true(cluster_version_check(cluster, 5, "x", NULL));
+    g_assert_false(cluster_version_check(cluster, 6, "x", &error));
     g_assert_cmpstr(error->message, ==,
-                    "x needs cluster version 5, and the cluster has version 4. First upgrade old "
-                    "(release 0.4.0), older (release 0.3.0), off (offline). Start an offline node, "
+                    "x needs cluster version 6, and the cluster has version 5. First upgrade old "
+                    "(release 0.5.0), older (release 0.4.0), off (offline). Start an offline node, "
                     "or remove it with 'pvecm delnode'");
     g_autoptr(GPtrArray) refusals = cluster_version_refusals(cluster);
     g_assert_cmpuint(refusals->len, ==, 1);
     g_assert_true(g_str_has_prefix(refusals->pdata[0], "node 'older' "));
 
-    cluster->version = 5; /* an offline node does not undo the raise */
-    g_assert_true(cluster_version_check(cluster, 5, "x", NULL));
-    g_assert_null(cluster_version_holders(cluster, 5));
+    cluster->version = 6; /* an offline node does not undo the raise */
+    g_assert_true(cluster_version_check(cluster, 6, "x", NULL));
+    g_assert_null(cluster_version_holders(cluster, 6));
     g_assert_false(cluster_version_check_member(cluster, "old", NULL));
     g_assert_true(cluster_version_check_member(cluster, "off", NULL));
 }
