@@ -461,8 +461,9 @@ list_targets(Planner *planner)
 {
     const ProtectQuery *query = planner->query;
     g_autoptr(GPtrArray) rules = ha_rules_parse(query->world->rules_text, NULL);
+    g_autoptr(GPtrArray) names = q_sorted_keys(query->world->nodes);
 
-    g_ptr_array_unref(ha_rules_transform(rules, query->nodes->len));
+    g_ptr_array_unref(ha_rules_transform(rules, names));
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, NULL);
     const HaGroup *group = ha_affinity_group(affinity, planner->config->sid);
     for (guint i = 0; i < query->nodes->len; i++) {

@@ -83,7 +83,11 @@ check_ha(const ImportCheck *check)
     g_autoptr(GPtrArray) rules = ha_rules_parse(rules_text != NULL ? rules_text : "", warnings);
     import_report_add_all(check->report, IMPORT_STOPS, HA_RULES_FILE, warnings);
     /* It is not known yet how many nodes will join, so their number does not limit a rule. */
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, NODES_ASSUMED);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    while (nodes->len < NODES_ASSUMED) {
+        g_ptr_array_add(nodes, (char *)"");
+    }
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, nodes);
     for (guint i = 0; i < problems->len; i++) {
         const HaRuleProblem *problem = problems->pdata[i];
 

@@ -6,6 +6,7 @@
 #include "firewall/core/file.h"
 #include "guest/core/config.h"
 #include "guest/core/pending.h"
+#include "ha/core/rules/rules.h"
 #include "sys/file.h"
 
 enum { NAMED_MAX = 5 };
@@ -47,6 +48,21 @@ has_section(const char *text, const char *types)
 
     for (guint i = 0; i < sections->len; i++) {
         if (q_matches(types, q_section_type(sections->pdata[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+has_avoid_rule(const char *text, const char *unused)
+{
+    g_autoptr(GPtrArray) rules = ha_rules_parse(text, nullptr);
+
+    for (guint i = 0; i < rules->len; i++) {
+        const HaRule *rule = rules->pdata[i];
+
+        if (rule->avoids && !rule->disabled) {
             return true;
         }
     }
@@ -113,6 +129,10 @@ typedef struct {
 
 /* clang-format off */
 static const Check checks[] = {
+    { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },
+      "A node affinity rule with 'affinity negative' keeps its VMs off its nodes, so they may migrate",
+      "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },
+
     { UPGRADE_FROM_0_4, "inherit", { "pve/datacenter.cfg", "pve-compat", has_option },
       "With pve-compat, commands no longer keep settings that they do not name",
       "Give --inherit 1 to ha-manager add and pvesr, and all keys to --ha, where a script relies on that.",

@@ -88,7 +88,7 @@ add_priorities(GHashTable *facts, const char *sid, GHashTable *nodes)
 static GHashTable *
 found_facts(GPtrArray *rules, GPtrArray *nodes)
 {
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     g_autoptr(GPtrArray) sids = ha_affinity_sids(affinity);
     GHashTable *facts = outcome_new();

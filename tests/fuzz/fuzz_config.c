@@ -209,7 +209,11 @@ static void
 run_ha(const char *text, size_t length)
 {
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, 3);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    g_ptr_array_add(nodes, (char *)"node1");
+    g_ptr_array_add(nodes, (char *)"node2");
+    g_ptr_array_add(nodes, (char *)"node3");
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
 
     ha_datacenter_free(datacenter_parse_ha(text, warnings));

@@ -33,6 +33,15 @@ is "$(on node2 ha-manager rules list 2>&1)" "*ha/rules.cfg: *rubbish*" "so does 
 on node1 sh -c "grep -v rubbish /etc/pve/ha/rules.cfg > /var/tmp/rules && cat /var/tmp/rules > /etc/pve/ha/rules.cfg"
 on node1 ha-manager rules remove apart; on node1 ha-manager rules remove home; ok "the rules go"
 
+# --- nodes to avoid
+is "$(refused ha-manager rules add node-affinity off --affinity negative --nodes node1,node2,node3 --resources 102)" "*avoids every node*" \
+    "a rule cannot avoid all nodes"
+on node1 ha-manager rules add node-affinity off --affinity negative --nodes node2,node3 --strict 1 --resources 102; ok "a VM avoids two nodes"
+is "$(refused ha-manager migrate 102 node3)" "*a rule keeps 'vm:102' from node 'node3'*" "it cannot be migrated to one of them"
+is "$(on node1 ha-manager what-if --add-rule 'node-affinity off resources=102 nodes=node1,node2 affinity=negative')" "*vm:102*node1 -> node3*" \
+    "it would leave a node that it is to avoid"
+on node1 ha-manager rules remove off
+
 # --- together
 on node1 ha-manager rules add resource-affinity pair --affinity positive --resources 100,101; ok "two services are kept together"
 is "$(on node1 pvesh get /nodes/node1/qemu/100/migrate --output-format json | jq -r '."dependent-ha-resources"[]')" "vm:101" \

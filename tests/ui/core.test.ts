@@ -259,6 +259,10 @@ test('rules as the manager takes them', () => {
         'node-affinity new-rule resources=vm:1 nodes=n1:2 strict=0',
     );
     assert.equal(
+        ruleText({ type: 'node-affinity', resources: 'vm:1', affinity: 'negative', avoided: 'n2,n3', 'node:n1': '2' }),
+        'node-affinity new-rule resources=vm:1 nodes=n2,n3 strict=0 affinity=negative',
+    );
+    assert.equal(
         ruleText({
             type: 'resource-affinity',
             rule: 'web',

@@ -9,6 +9,8 @@
 
 static const char *const boolean_keys[] = { "strict", "disable", NULL };
 static const char *const optional_keys[] = { "comment", "disable", "strict", "scope", NULL };
+static const char *const optional_node_keys[] = { "comment", "disable",  "strict",
+                                                  "scope",   "affinity", NULL };
 
 typedef struct {
     char *rule;
@@ -38,9 +40,11 @@ typedef struct {
     API_PARAM(RuleArgs, resources, API_STRING, .optional = true,                                   \
               .format = "pve-ha-resource-id-list", .doc = "HA resources, separated by commas."),   \
         API_PARAM(RuleArgs, nodes, API_STRING, .optional = true, .format = "pve-ha-node-list",     \
-                  .doc = "Node affinity: NODE[:PRIORITY], separated by commas."),                  \
+                  .doc = "Node affinity: NODE[:PRIORITY], separated by commas. Nodes to avoid "    \
+                         "have no priority."),                                                     \
         API_PARAM(RuleArgs, strict, API_BOOLEAN, .optional = true, .def = "0",                     \
-                  .doc = "Node affinity: never run the resources on other nodes. Keep separate: "  \
+                  .doc = "Node affinity: never run the resources on other nodes, or on avoided "   \
+                         "ones. Keep separate: "                                                   \
                          "never run them on the same node; here the default is 1."),               \
         API_PARAM(RuleArgs, scope, API_ENUM, .optional = true, .def = "node",                      \
                   API_VALUES("node", "domain"), .since = HA_RULE_PREFERENCE_SINCE,                 \
@@ -48,7 +52,9 @@ typedef struct {
                          "failure domains."),                                                      \
         API_PARAM(                                                                                 \
             RuleArgs, affinity, API_ENUM, .optional = true, API_VALUES("positive", "negative"),    \
-            .doc = "Resource affinity: keep together (positive) or keep separate (negative)."),    \
+            .doc = "Node affinity: run on the nodes (positive, the default) or avoid them "        \
+                   "(negative). "                                                                  \
+                   "Resource affinity: keep together (positive) or keep separate (negative)."),    \
         API_PARAM(RuleArgs, comment, API_STRING, .optional = true, .max_length = 4096,             \
                   .doc = "Free-form description."),                                                \
         API_PARAM(RuleArgs, disable, API_BOOLEAN, .optional = true,                                \
@@ -64,7 +70,8 @@ static const ApiColumn rule_columns[] = {
              "unless this is 0." },
     { "scope", API_STRING, .optional = true, .doc = "Keep separate: node or domain." },
     { "affinity", API_STRING, .optional = true,
-      .doc = "Keep together (positive) or keep separate (negative)." },
+      .doc = "Run on the nodes or keep together (positive); avoid the nodes or keep separate "
+             "(negative)." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The rule is disabled." },
     { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "order", API_INTEGER, .optional = true, .doc = "In the list: position in the file, from 1." },
@@ -100,7 +107,7 @@ rule_json(const QSection *section, const char *digest)
 
 /* What of the whole set cannot hold. */
 static GPtrArray *
-problems_of(const HaSections *rules, guint nodes)
+problems_of(const HaSections *rules, const GPtrArray *nodes)
 {
     g_autofree char *text = q_section_config_text(rules->config);
     g_autoptr(GPtrArray) parsed = ha_rules_parse(text, NULL);
@@ -172,13 +179,15 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
         && (!rule->is_preference || !api_given(call, "strict")
             || cluster_version_require(cfs, HA_RULE_PREFERENCE_SINCE,
                                        "the option 'strict 0' of a keep-separate rule", error))
+        && (!rule->avoids || !api_given(call, "affinity")
+            || cluster_version_require(cfs, HA_RULE_AVOID_SINCE, "a rule that avoids nodes", error))
         && check_resources(cfs, rule, api_compat_level(call) >= 2 ? previous : "", error);
     ha_rule_free(rule);
     g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {
         return false;
     }
-    g_autoptr(GPtrArray) problems = problems_of(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = problems_of(rules, nodes);
     for (guint i = 0; i < problems->len; i++) {
         const HaRuleProblem *problem = problems->pdata[i];
 
@@ -244,7 +253,7 @@ apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **
         return api_blame(error, "comment", "must be one line");
     }
     bool of_nodes = strcmp(q_section_type(section), "node-affinity") == 0;
-    const char *foreign = !of_nodes ? "nodes" : api_given(call, "scope") ? "scope" : "affinity";
+    const char *foreign = of_nodes ? "scope" : "nodes";
     if (api_given(call, foreign)) {
         return api_blame(error, foreign, "not an option of a rule of type '%s'",
                          q_section_type(section));
@@ -315,7 +324,7 @@ list_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     ha_sections_warn(call, rules);
-    g_autoptr(GPtrArray) problems = problems_of(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = problems_of(rules, nodes);
     GPtrArray *sections = q_section_config_sections(rules->config);
     JsonArray *rows = json_array_new();
     for (guint i = 0; i < sections->len; i++) {
@@ -477,7 +486,9 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autofree char *previous = g_strdup(q_section_get(section, "resources", ""));
-    if (!ha_delete_keys(call, section, args->delete, optional_keys, error)
+    bool of_nodes = strcmp(args->type, "node-affinity") == 0;
+    if (!ha_delete_keys(call, section, args->delete, of_nodes ? optional_node_keys : optional_keys,
+                        error)
         || !apply_settings(call, args, section, error)
         || !check_rule(call, cfs, rules, section, previous, error)) {
         return NULL;

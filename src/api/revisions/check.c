@@ -164,8 +164,13 @@ rule_problems(const Revert *revert, GBytes *content)
 {
     g_autofree char *text = history_text(content);
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
+    g_autoptr(GList) members = json_object_get_members(revert->members);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
 
-    return ha_rules_check(rules, json_object_get_size(revert->members));
+    for (const GList *member = members; member != nullptr; member = member->next) {
+        g_ptr_array_add(nodes, member->data);
+    }
+    return ha_rules_check(rules, nodes);
 }
 
 static gboolean

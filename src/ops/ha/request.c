@@ -58,7 +58,7 @@ read_affinity(CfsClient *cfs, GError **error)
     }
     g_autofree char *text = q_section_config_text(sections->config);
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
 
     return ha_affinity_new(rules, nodes);
 }

@@ -54,14 +54,20 @@ write_node_rule(Fast *fast, QRandom *random, Rule *rule, guint home, GString *te
         rule->nodes |= 1U << q_random_between(random, 0, fast->count - 1);
     g_string_append_printf(text, "\tresources vm:%u\n\tstrict %d\n\tnodes", 100 + rule->a,
                            rule->kind == STRICT);
+    /* Some rules name the other nodes instead. This draws nothing, so stored histories stay valid.
+     */
+    bool avoids = (rule->a + rule->b) % 3 == 0 && rule->nodes != (1U << fast->count) - 1;
     for (guint i = 0; i < fast->count; i++) {
-        if ((rule->nodes >> i & 1) == 0)
+        bool is_allowed = (rule->nodes >> i & 1) != 0;
+        int priority =
+            is_allowed ? priorities[q_random_between(random, 0, G_N_ELEMENTS(priorities) - 1)] : 0;
+
+        if (is_allowed == avoids)
             continue;
-        g_string_append_printf(
-            text, "%s%s:%d", separator, fast->hosts[i]->name,
-            priorities[q_random_between(random, 0, G_N_ELEMENTS(priorities) - 1)]);
+        g_string_append_printf(text, "%s%s:%d", separator, fast->hosts[i]->name, priority);
         separator = ",";
     }
+    g_string_append(text, avoids ? "\n\taffinity negative" : "");
 }
 
 static void

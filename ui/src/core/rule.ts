@@ -7,6 +7,8 @@ export interface RuleEntry {
     strict?: string;
     /** '1': keep separate also by failure domain */
     domains?: string;
+    /** the nodes of a node rule with negative affinity, separated by commas */
+    avoided?: string;
     [node: `node:${string}`]: string | undefined;
 }
 
@@ -23,17 +25,24 @@ export function parseFields(nodes: string | undefined): Record<string, string> {
     );
 }
 
+/** The option `nodes` of a node rule. */
+export function nodesOf(entry: RuleEntry): string {
+    if (entry.affinity === 'negative') return entry.avoided ?? '';
+    return Object.entries(entry)
+        .filter(([key, value]) => key.startsWith('node:') && value)
+        .map(([key, value]) => `${key.slice(5)}:${value}`)
+        .join(',');
+}
+
 /** As the manager's trial takes it: 'TYPE NAME KEY=VALUE …'; undefined while something is missing. */
 export function ruleText(entry: RuleEntry): string | undefined {
     const resources = entry.resources ?? '';
     const name = /^[\w.-]+$/.test(entry.rule ?? '') ? entry.rule : 'new-rule';
     if (entry.type === 'node-affinity') {
-        const nodes = Object.entries(entry)
-            .filter(([key, value]) => key.startsWith('node:') && value)
-            .map(([key, value]) => `${key.slice(5)}:${value}`)
-            .join(',');
+        const nodes = nodesOf(entry);
         if (resources === '' || nodes === '') return undefined;
-        return `node-affinity ${name} resources=${resources} nodes=${nodes} strict=${entry.strict === '1' ? 1 : 0}`;
+        const avoid = entry.affinity === 'negative' ? ' affinity=negative' : '';
+        return `node-affinity ${name} resources=${resources} nodes=${nodes} strict=${entry.strict === '1' ? 1 : 0}${avoid}`;
     }
     if (resources.split(',').length < 2 || !entry.affinity) return undefined;
     const options = Object.entries(separationOf(entry)).map(([key, value]) => ` ${key}=${value === false ? 0 : value}`);

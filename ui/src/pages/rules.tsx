@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
-import { parseFields, ruleText, separationOf, type RuleEntry } from '../core/rule.ts';
+import { nodesOf, parseFields, ruleText, separationOf, type RuleEntry } from '../core/rule.ts';
 import { few } from '../core/text.ts';
 import { ha, nodeNames, sidText } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
@@ -55,6 +55,24 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
         { name: 'resources', label: t('Resources'), kind: 'many', options: services, needed: true },
         ...(isNode
             ? [
+                  {
+                      name: 'affinity',
+                      label: t('Affinity'),
+                      kind: 'select' as const,
+                      needed: true,
+                      options: [
+                          { value: 'positive', text: t('Prefer Nodes') },
+                          { value: 'negative', text: t('Avoid Nodes') },
+                      ],
+                  },
+                  {
+                      name: 'avoided',
+                      label: t('Nodes to avoid'),
+                      kind: 'many' as const,
+                      options: nodeNames.value,
+                      needed: true,
+                      when: (values: Values) => values.affinity === 'negative',
+                  },
                   ...nodeNames.value.map((node): Field => ({
                       name: `node:${node}`,
                       label: t('Priority of {node}', { node }),
@@ -62,12 +80,13 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                       options: ['0', '1', '2', '3', '10', '50', '100', '1000'],
                       placeholder: t('not listed'),
                       small: true,
+                      when: (values: Values) => values.affinity !== 'negative',
                   })),
                   {
                       name: 'strict',
                       label: t('Strict'),
                       kind: 'check' as const,
-                      help: t('Never on a node that is not listed. Otherwise such nodes are the last resort.'),
+                      help: t('Never on an unlisted or avoided node. Otherwise such nodes are the last resort.'),
                   },
               ]
             : [
@@ -100,10 +119,12 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
         { name: 'disable', label: t('Disabled'), kind: 'check' },
     ];
     const shown = (one: Rule | undefined) => ({
-        ...(!isNode && { strict: '1' }),
+        ...(isNode ? { affinity: 'positive' } : { strict: '1' }),
         ...asValues(one),
         order: '', // only the list has it, so it would look like another user's change
-        ...parseFields(one?.nodes),
+        ...(isNode && one?.affinity === 'negative'
+            ? { avoided: (one.nodes ?? '').replace(/:0/g, '') }
+            : parseFields(one?.nodes)),
         ...(one?.scope === 'domain' && { domains: '1' }),
     });
     const read = async () => shown((await call('GET /cluster/ha/rules/{rule}', { rule: rule!.rule })) as Rule);
@@ -126,9 +147,12 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                 comment: values.comment || undefined,
                 disable: values.disable === '1' || undefined,
             };
-            const separation = separationOf(values as unknown as RuleEntry);
+            const entry = values as unknown as RuleEntry;
+            const separation = isNode ? {} : separationOf(entry);
+            // A node that is not upgraded yet refuses the option, so it is sent only if it matters.
+            const affinity = values.affinity === 'negative' || rule?.affinity ? values.affinity : undefined;
             const own = isNode
-                ? { nodes: nodesOf(values), strict: values.strict === '1' }
+                ? { nodes: nodesOf(entry), strict: values.strict === '1', affinity: affinity as 'positive' | undefined }
                 : { affinity: values.affinity as 'positive', ...separation };
             if (!rule) return call('POST /cluster/ha/rules', { ...common, ...own });
             const gone = [
@@ -143,16 +167,11 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                 ...common,
                 ...own,
                 delete: gone || undefined,
-                digest: await digest({ ...values, nodes: nodesOf(values) }),
+                digest: await digest({ ...values, nodes: nodesOf(entry) }),
             });
         },
     });
 }
-const nodesOf = (values: Values) =>
-    Object.entries(values)
-        .filter(([name, value]) => name.startsWith('node:') && value !== '')
-        .map(([name, value]) => `${name.slice(5)}:${value}`)
-        .join(',');
 
 export function RuleList({ resource }: { resource?: string }) {
     const list = useLoad(
@@ -170,7 +189,7 @@ export function RuleList({ resource }: { resource?: string }) {
         });
     const what = (rule: Rule) =>
         rule.type === 'node-affinity'
-            ? `${t('on')} ${rule.nodes}${rule.strict ? ` (${t('strict')})` : ''}`
+            ? `${rule.affinity === 'negative' ? t('not on') : t('on')} ${rule.nodes}${rule.strict ? ` (${t('strict')})` : ''}`
             : rule.affinity === 'positive'
               ? t('Keep Together')
               : [

@@ -461,8 +461,12 @@ export const de: Record<string, string> = {
         'x86-64-v2-AES kann zwischen den meisten Hosts migrieren; host ist am schnellsten, migriert aber nur auf Knoten mit allen seinen Merkmalen.',
     'not listed': 'nicht aufgeführt',
     'not configured': 'nicht konfiguriert',
-    'Never on a node that is not listed. Otherwise such nodes are the last resort.':
-        'Nie auf einem nicht aufgeführten Knoten. Sonst sind solche Knoten der letzte Ausweg.',
+    'Never on an unlisted or avoided node. Otherwise such nodes are the last resort.':
+        'Nie auf einem nicht aufgeführten oder gemiedenen Knoten. Sonst sind solche Knoten der letzte Ausweg.',
+    'Prefer Nodes': 'Knoten bevorzugen',
+    'Avoid Nodes': 'Knoten meiden',
+    'Nodes to avoid': 'Zu meidende Knoten',
+    'not on': 'nicht auf',
     'Start VMs': 'VMs starten',
     'Shut down VMs': 'VMs herunterfahren',
     'Migrate VMs': 'VMs migrieren',

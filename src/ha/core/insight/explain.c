@@ -224,11 +224,12 @@ explain_rules(Explain *explain, const char *sid)
             if (g_str_equal(row->id, rule->id))
                 problem = row;
         }
-        const char *kind = rule->type == HA_RULE_NODE ? "node affinity"
-                           : rule->is_preference      ? "keep separate if possible"
-                           : rule->by_domain          ? "keep separate, also by failure domain"
-                           : rule->negative           ? "keep separate"
-                                                      : "keep together";
+        const char *kind = rule->avoids                 ? "avoid nodes"
+                           : rule->type == HA_RULE_NODE ? "node affinity"
+                           : rule->is_preference        ? "keep separate if possible"
+                           : rule->by_domain            ? "keep separate, also by failure domain"
+                           : rule->negative             ? "keep separate"
+                                                        : "keep together";
         if (rule->disabled)
             explain_say(explain, "rule '%s' (%s) is disabled", rule->id, kind);
         else if (problem != NULL)

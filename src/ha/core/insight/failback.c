@@ -116,6 +116,7 @@ ha_failback_predict(const HaWorld *world, const HaTiming *timing, const char *si
     if (separation != NULL || next == NULL || g_str_equal(next, target))
         return separation;
     g_autoptr(GPtrArray) rules = round_rules(round, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, g_hash_table_size(world->nodes));
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     return name_rules(rules, members, target, next);
 }

@@ -241,7 +241,8 @@ tell_rules(WhatIf *what)
 {
     const HaWorld *world = ha_trial_world(what->trial);
     g_autoptr(GPtrArray) rules = ha_rules_parse(world->rules_text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, g_hash_table_size(world->nodes));
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, nodes);
     JsonArray *rows = json_array_new();
 
     for (guint i = 0; i < problems->len; i++) {

@@ -111,6 +111,12 @@ round_may_stay(HaRound *round, const HaService *service)
 static bool
 has_better_node(HaRound *round, const HaGroup *group, int priority)
 {
+    for (guint i = 0; group->avoids && priority < group->top && i < ha_usage_nodes(round->usage);
+         i++) {
+        const char *node = ha_usage_node_name(round->usage, i);
+        if (ha_group_priority(group, node) > priority && !is_taken(round, group, node))
+            return true;
+    }
     for (guint i = 0; priority < group->top && i < group->node_rules->len; i++) {
         GHashTableIter iter;
         gpointer node;

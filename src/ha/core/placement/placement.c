@@ -650,7 +650,7 @@ round_compile_rules(HaRound *round)
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
     g_autoptr(GPtrArray) rules = round_rules(round, warnings);
     g_autoptr(GPtrArray) nodes = q_sorted_keys(round->status->nodes);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     for (guint i = 0; i < warnings->len; i++)
         round_report(round, NULL, "rules: %s", (char *)warnings->pdata[i]);
     for (guint i = 0; i < problems->len; i++) {

@@ -53,9 +53,10 @@ ha_view_rules(HaView *view)
 GPtrArray *
 ha_view_problems(HaView *view)
 {
-    if (view->problems == NULL)
-        view->problems =
-            ha_rules_check(ha_view_rules(view), g_hash_table_size(view->round->status->nodes));
+    if (view->problems == NULL) {
+        g_autoptr(GPtrArray) nodes = q_sorted_keys(view->round->status->nodes);
+        view->problems = ha_rules_check(ha_view_rules(view), nodes);
+    }
     return view->problems;
 }
 
@@ -268,7 +269,9 @@ by_node_rule(const Judged *judged, HaVerdict *verdict)
     verdict->rule = is_legacy_group(judged->view, strict) ? NULL : strict;
     g_ptr_array_add(allowed, NULL);
     g_autofree char *list = g_strjoinv(", ", (char **)allowed->pdata);
-    return rejects(verdict, HA_VERDICT_RULE, g_strdup_printf("%s allows only %s", rule, list));
+    return rejects(
+        verdict, HA_VERDICT_RULE,
+        g_strdup_printf("%s %s %s", rule, strict->avoids ? "forbids" : "allows only", list));
 }
 
 static bool
@@ -282,6 +285,8 @@ by_priority(const Judged *judged, HaVerdict *verdict)
     const HaRule *most =
         objecting_rule(judged->view, judged->service->sid, verdict->node, judged->top);
     g_autofree char *rule = node_rule_words(judged->view, most);
+    if (most->avoids)
+        return rejects(verdict, HA_VERDICT_PRIORITY, g_strdup_printf("%s avoids it", rule));
     priority = ha_rule_priority(most, verdict->node);
     return rejects(verdict, HA_VERDICT_PRIORITY,
                    priority < 0

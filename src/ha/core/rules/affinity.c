@@ -33,9 +33,10 @@ struct HaAffinity {
 int
 ha_rule_priority(const HaRule *rule, const char *node)
 {
-    gpointer value;
+    gpointer value = nullptr;
+    bool is_listed = g_hash_table_lookup_extended(rule->nodes, node, NULL, &value);
 
-    if (g_hash_table_lookup_extended(rule->nodes, node, NULL, &value))
+    if (is_listed != rule->avoids)
         return GPOINTER_TO_INT(value);
     return rule->strict ? HA_FORBIDDEN : -1;
 }
@@ -197,6 +198,7 @@ attach_rule(HaAffinity *affinity, HaRule *rule)
             g_ptr_array_add(set->groups, group);
             add_once(affinity, &group->sets, set);
         } else {
+            group->avoids = group->avoids || rule->avoids;
             add_once(affinity,
                      rule->type == HA_RULE_NODE ? &group->node_rules : &group->together_rules,
                      rule);
@@ -218,19 +220,22 @@ list_neighbours(const HaAffinity *affinity, HaGroup *group)
     }
 }
 
-/* A node that no rule lists has the lowest sum, so only the listed ones are tried. */
+/* All nodes that no rule lists have the same sum. Unless a rule avoids nodes, it is the lowest. */
 static int
 top_priority(const HaGroup *group)
 {
-    int top = group->node_rules->len > 0 ? HA_FORBIDDEN : 0;
+    int top = group->avoids                ? ha_group_priority(group, "")
+              : group->node_rules->len > 0 ? HA_FORBIDDEN
+                                           : 0;
 
     for (guint i = 0; i < group->node_rules->len; i++) {
         GHashTableIter iter;
         gpointer node, value;
         g_hash_table_iter_init(&iter, ((HaRule *)group->node_rules->pdata[i])->nodes);
         while (g_hash_table_iter_next(&iter, &node, &value)) { /* a maximum: in any order */
-            int priority = group->node_rules->len == 1 ? GPOINTER_TO_INT(value)
-                                                       : ha_group_priority(group, node);
+            int priority = group->node_rules->len == 1 && !group->avoids
+                               ? GPOINTER_TO_INT(value)
+                               : ha_group_priority(group, node);
             top = MAX(top, priority);
         }
     }

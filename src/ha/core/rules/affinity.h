@@ -15,6 +15,7 @@ typedef struct {
     guint place;               /* its index in component */
     guint index;               /* in ha_affinity_groups() */
     int top;                   /* the highest priority that it has for any node */
+    bool avoids;               /* one of node_rules lists nodes to avoid */
 } HaGroup;
 
 /* A keep-separate rule. In a strict one, a group that is listed twice is a contradiction. */
@@ -31,7 +32,8 @@ const HaGroup *ha_affinity_group(const HaAffinity *affinity, const char *sid);
 
 #define HA_FORBIDDEN G_MININT
 
-/** ha_rule_priority: as listed; for another node -1, or HA_FORBIDDEN if @rule is strict */
+/** ha_rule_priority: as listed; for another node -1, or HA_FORBIDDEN if @rule is strict. A rule
+ * that avoids nodes acts as if it listed all other nodes, with priority 0. */
 int ha_rule_priority(const HaRule *rule, const char *node);
 /** ha_group_priority: the sum over its node rules, or HA_FORBIDDEN. @group: (nullable) */
 int ha_group_priority(const HaGroup *group, const char *node);

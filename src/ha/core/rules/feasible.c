@@ -32,9 +32,9 @@ count_nodes(const HaFeasibility *check, const HaGroup *group, guint enough)
 }
 
 bool
-ha_group_has_node(const HaGroup *group)
+ha_group_has_node(const HaFeasibility *check, const HaGroup *group)
 {
-    return group->top != HA_FORBIDDEN;
+    return group->avoids ? count_nodes(check, group, 1) > 0 : group->top != HA_FORBIDDEN;
 }
 
 const HaGroup *
@@ -162,7 +162,7 @@ bool
 ha_component_is_feasible(HaFeasibility *check, GPtrArray *component)
 {
     if (component->len == 1)
-        return ha_group_has_node(component->pdata[0]);
+        return ha_group_has_node(check, component->pdata[0]);
     size_t nodes = check->nodes->len, cells = component->len * nodes;
     g_autofree bool *allowed = allowed_table(check, component);
     g_autofree int *blocked = g_new0(int, cells + 1);

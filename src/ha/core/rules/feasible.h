@@ -8,7 +8,7 @@ typedef struct {
     int64_t work;     /* what is left for searching, in table cells read */
 } HaFeasibility;
 
-bool ha_group_has_node(const HaGroup *group);
+bool ha_group_has_node(const HaFeasibility *check, const HaGroup *group);
 /** ha_set_repeated_group: a group that @set names twice, or NULL */
 const HaGroup *ha_set_repeated_group(const HaApartSet *set);
 /** ha_set_has_room: strict rules leave a node of its own for each group of @set */

@@ -76,14 +76,31 @@ parse_nodes(HaRule *rule, const char *text, GHashTable *parsed, GError **error)
 }
 
 static bool
-parse_affinity(HaRule *rule, const char *affinity, GError **error)
+parse_affinity(const HaRule *rule, const char *affinity, bool *is_negative, GError **error)
 {
     if (g_strcmp0(affinity, "positive") != 0 && g_strcmp0(affinity, "negative") != 0)
         return q_set_error(error, Q_ERROR_INVALID,
                            "rule '%s': affinity '%s': expected positive or negative", rule->id,
                            affinity != NULL ? affinity : "");
-    rule->negative = g_str_equal(affinity, "negative");
+    *is_negative = g_str_equal(affinity, "negative");
     return true;
+}
+
+static gboolean
+has_priority(gpointer node, gpointer priority, gpointer unused)
+{
+    return GPOINTER_TO_INT(priority) != 0;
+}
+
+static bool
+parse_node_rule(HaRule *rule, const QSection *section, GHashTable *node_lists, GError **error)
+{
+    if (!parse_affinity(rule, q_section_get(section, "affinity", "positive"), &rule->avoids, error)
+        || !parse_nodes(rule, q_section_get(section, "nodes", ""), node_lists, error))
+        return false;
+    return !rule->avoids || g_hash_table_find(rule->nodes, has_priority, nullptr) == nullptr
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "rule '%s': a node to avoid cannot have a priority", rule->id);
 }
 
 /* In rules.cfg, a rule with an invalid scope still separates its resources by node. */
@@ -100,7 +117,7 @@ check_scope(const QSection *section, GError **error)
 static bool
 parse_resource_rule(HaRule *rule, const QSection *section, GError **error)
 {
-    if (!parse_affinity(rule, q_section_get(section, "affinity", NULL), error))
+    if (!parse_affinity(rule, q_section_get(section, "affinity", NULL), &rule->negative, error))
         return false;
     rule->is_preference = rule->negative && !q_section_get_bool(section, "strict", true);
     rule->by_domain = rule->negative && g_str_equal(q_section_get(section, "scope", ""), "domain");
@@ -127,7 +144,7 @@ parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
     rule->strict = q_section_get_bool(section, "strict", false);
     rule->comment = g_strdup(q_section_get(section, "comment", NULL));
     rule->resources = parse_resources(q_section_get(section, "resources", ""));
-    if (node ? parse_nodes(rule, q_section_get(section, "nodes", ""), node_lists, error)
+    if (node ? parse_node_rule(rule, section, node_lists, error)
              : parse_resource_rule(rule, section, error))
         return rule;
     ha_rule_free(rule);

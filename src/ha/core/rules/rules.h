@@ -15,6 +15,7 @@ typedef struct {
     GPtrArray *resources; /* char *, sorted, each once */
     GHashTable *nodes;    /* node rules: name -> GINT_TO_POINTER(priority); else NULL */
     bool strict;          /* node rules */
+    bool avoids;          /* node rules: @nodes are those to stay away from */
     bool negative;        /* resource rules */
     char *comment;        /* or NULL */
     bool is_preference;   /* keep separate with `strict 0`: its resources may share a node */
@@ -23,6 +24,7 @@ typedef struct {
 void ha_rule_free(HaRule *rule);
 
 enum { HA_RULE_PREFERENCE_SINCE = 5 }; /* the cluster version that those two options need */
+constexpr int HA_RULE_AVOID_SINCE = 6; /* an older master would follow the opposite of `avoids` */
 
 /**
  * ha_rules_parse:
@@ -47,16 +49,16 @@ void ha_rule_problem_free(HaRuleProblem *problem);
 /**
  * ha_rules_check:
  * @rules: (element-type HaRule)
- * @nodes: how many nodes the cluster has
+ * @nodes: (element-type utf8): the nodes of the cluster
  *
  * Returns: (element-type HaRuleProblem) (transfer full): sorted by id; empty if some placement
  *   satisfies the hard parts of all enabled rules, or if a bounded search could not refute that
  */
-GPtrArray *ha_rules_check(GPtrArray *rules, size_t nodes);
+GPtrArray *ha_rules_check(GPtrArray *rules, const GPtrArray *nodes);
 
 /** ha_rules_transform: removes the rules that are not in force from @rules (in place). It does not
  *  search, so it is fast. Returns: the problems of the removed rules, as ha_rules_check() */
-GPtrArray *ha_rules_transform(GPtrArray *rules, size_t nodes);
+GPtrArray *ha_rules_transform(GPtrArray *rules, const GPtrArray *nodes);
 
 typedef struct HaAffinity HaAffinity; /* compiled: by service */
 

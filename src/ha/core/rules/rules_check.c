@@ -18,6 +18,7 @@ typedef enum {
     RESTRICTS_TOO_MUCH,
     JOINS_TOO_MUCH,
     NO_PLACEMENT,
+    AVOIDS_ALL,
 } Reason;
 
 /* clang-format off */
@@ -33,6 +34,7 @@ static const struct { const char *word; const char *text; } reasons[] = {
     [RESTRICTS_TOO_MUCH] = { "restricts-negative-too-much", "it leaves too few nodes for resources to be kept separate" },
     [JOINS_TOO_MUCH] = { "conflicts-with-negative", "with it another rule could not be followed any more: too few nodes are left for resources to be kept apart" },
     [NO_PLACEMENT] = { "no-placement", "no placement on the cluster's nodes satisfies it and the other rules" },
+    [AVOIDS_ALL] = { "avoids-all-nodes", "it avoids every node of the cluster" },
 };
 /* clang-format on */
 
@@ -135,7 +137,7 @@ suspect_group(GHashTable *suspects, const HaGroup *group, bool with_node_rules)
 static void
 check_group(Check *check, const HaGroup *group)
 {
-    if (ha_group_has_node(group))
+    if (ha_group_has_node(&check->feasibility, group))
         return;
     g_autoptr(GHashTable) suspects = g_hash_table_new(g_str_hash, g_str_equal);
     suspect_group(suspects, group, true);
@@ -153,7 +155,7 @@ check_set(Check *check, const HaApartSet *set)
     suspect(suspects, set->rule);
     for (guint i = 0; i < set->groups->len; i++) {
         const HaGroup *group = set->groups->pdata[i];
-        if (repeated == NULL && !ha_group_has_node(group))
+        if (repeated == NULL && !ha_group_has_node(&check->feasibility, group))
             return; /* check_group() reports that, and this rule has no part in it */
         if (repeated == NULL || repeated == group)
             suspect_group(suspects, group, repeated == NULL);
@@ -209,11 +211,11 @@ drop_contradictions(Check *check)
     }
 }
 
-/* The nodes that strict rules name, and nameless ones up to @count. A node that has left the
- * cluster still counts for a rule that names it: removing a node does not put rules out of force.
- */
+/* The nodes that strict rules allow, and nameless ones up to the number of @nodes. A node that has
+ * left the cluster still counts for a rule that names it: removing a node does not put rules out of
+ * force. */
 static GPtrArray *
-node_names(GPtrArray *rules, size_t count)
+node_names(GPtrArray *rules, const GPtrArray *nodes)
 {
     g_autoptr(GHashTable) named = g_hash_table_new(g_str_hash, g_str_equal);
 
@@ -223,12 +225,14 @@ node_names(GPtrArray *rules, size_t count)
         gpointer node;
         if (rule->type != HA_RULE_NODE || !rule->strict || rule->disabled)
             continue;
+        for (guint n = 0; rule->avoids && n < nodes->len; n++)
+            g_hash_table_add(named, nodes->pdata[n]);
         g_hash_table_iter_init(&iter, rule->nodes); /* into a set: in any order */
-        while (g_hash_table_iter_next(&iter, &node, NULL))
+        while (!rule->avoids && g_hash_table_iter_next(&iter, &node, NULL))
             g_hash_table_add(named, node);
     }
     GPtrArray *names = q_sorted_keys(named);
-    while (names->len < MAX(count, 1))
+    while (names->len < MAX(nodes->len, 1))
         g_ptr_array_add(names, (gpointer) " ");
     return names;
 }
@@ -239,8 +243,19 @@ compare_problems(gconstpointer a, gconstpointer b)
     return strcmp((*(HaRuleProblem *const *)a)->id, (*(HaRuleProblem *const *)b)->id);
 }
 
+static bool
+avoids_all(const HaRule *rule, const GPtrArray *nodes)
+{
+    guint avoided = 0;
+
+    while (rule->avoids && avoided < nodes->len
+           && g_hash_table_contains(rule->nodes, nodes->pdata[avoided]))
+        avoided++;
+    return avoided > 0 && avoided == nodes->len;
+}
+
 static GPtrArray *
-find_problems(GPtrArray *rules, size_t nodes, bool search)
+find_problems(GPtrArray *rules, const GPtrArray *nodes, bool search)
 {
     g_autoptr(GPtrArray) names = node_names(rules, nodes);
     g_autoptr(GPtrArray) enabled = g_ptr_array_new();
@@ -250,13 +265,15 @@ find_problems(GPtrArray *rules, size_t nodes, bool search)
 
     for (guint i = 0; i < rules->len; i++) {
         HaRule *rule = rules->pdata[i];
-        if (rule->disabled || (rule->type == HA_RULE_NODE && !rule->strict))
-            continue; /* a preference conflicts with nothing */
-        if (rule->type == HA_RULE_RESOURCE && rule->resources->len < 2)
-            add_problem(&check, rule, TOO_FEW_RESOURCES, NULL);
-        else if (rule->is_preference)
+        if (rule->disabled)
             continue;
-        else if (rule->negative && rule->resources->len > nodes)
+        if (avoids_all(rule, nodes))
+            add_problem(&check, rule, AVOIDS_ALL, NULL);
+        else if (rule->type == HA_RULE_RESOURCE && rule->resources->len < 2)
+            add_problem(&check, rule, TOO_FEW_RESOURCES, NULL);
+        else if (rule->is_preference || (rule->type == HA_RULE_NODE && !rule->strict))
+            continue; /* a preference conflicts with nothing */
+        else if (rule->negative && rule->resources->len > nodes->len)
             add_problem(&check, rule, MORE_THAN_NODES, NULL);
         else
             g_ptr_array_add(enabled, rule);
@@ -273,13 +290,13 @@ find_problems(GPtrArray *rules, size_t nodes, bool search)
 }
 
 GPtrArray *
-ha_rules_check(GPtrArray *rules, size_t nodes)
+ha_rules_check(GPtrArray *rules, const GPtrArray *nodes)
 {
     return find_problems(rules, nodes, true);
 }
 
 GPtrArray *
-ha_rules_transform(GPtrArray *rules, size_t nodes)
+ha_rules_transform(GPtrArray *rules, const GPtrArray *nodes)
 {
     GPtrArray *problems = find_problems(rules, nodes, false);
 

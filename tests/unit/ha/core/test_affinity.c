@@ -49,7 +49,7 @@ test_disabled(void)
     g_autoptr(GPtrArray) nodes = node_names();
     g_autoptr(GPtrArray) rules = ha_rules_parse(
         "node-affinity: off\n\tresources vm:1\n\tnodes node1\n\tstrict 1\n\tdisable\n", NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(rules->len, ==, 1);
@@ -68,7 +68,7 @@ test_priorities(void)
     g_autoptr(GPtrArray) nodes = node_names();
     g_autoptr(GPtrArray) rules =
         ha_rules_parse("node-affinity: a\n\tresources vm:1\n\tnodes node2:5\n", NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     GHashTable *priorities = ha_affinity_nodes(affinity, "vm:1");
 
@@ -87,7 +87,7 @@ test_implied(void)
         ha_rules_parse("resource-affinity: t\n\tresources vm:1,vm:2\n\taffinity positive\n\n"
                        "resource-affinity: s\n\tresources vm:2,vm:3\n\taffinity negative\n",
                        NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(problems->len, ==, 0);
@@ -99,8 +99,10 @@ static guint
 count_problems(const char *text)
 {
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, 4);
+    g_autoptr(GPtrArray) nodes = node_names();
 
+    g_ptr_array_add(nodes, (char *)"node4");
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, nodes);
     return problems->len;
 }
 
@@ -127,7 +129,7 @@ test_implied_twice(void)
                        "resource-affinity: b\n\tresources vm:3,vm:4\n\taffinity positive\n\n"
                        "resource-affinity: c\n\tresources vm:1,vm:3\n\taffinity negative\n",
                        NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(problems->len, ==, 0);
@@ -165,6 +167,47 @@ test_no_room_by_way_of_others(void)
     g_assert_cmpuint(count_problems(text), ==, 4);
 }
 
+#define AVOID(id, nodes, more)                                                                     \
+    "node-affinity: " id "\n\taffinity negative\n\tresources vm:1,vm:2\n\tnodes " nodes "\n" more  \
+    "\n"
+
+static void
+test_avoid(void)
+{
+    g_autoptr(GPtrArray) nodes = node_names();
+    g_autoptr(GPtrArray) rules = ha_rules_parse(
+        AVOID("never", "node3,node5", "\tstrict 1\n") AVOID("rather-not", "node1", ""), nullptr);
+
+    g_ptr_array_add(nodes, (char *)"joined-later");
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
+    g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
+    GHashTable *allowed = ha_affinity_nodes(affinity, "vm:1");
+    g_assert_cmpuint(problems->len, ==, 0);
+    g_assert_cmpuint(g_hash_table_size(allowed), ==, 3);
+    g_assert_false(g_hash_table_contains(allowed, "node3"));
+    g_assert_cmpint(GPOINTER_TO_INT(g_hash_table_lookup(allowed, "node1")), ==, -1);
+    g_assert_cmpint(GPOINTER_TO_INT(g_hash_table_lookup(allowed, "joined-later")), ==, 0);
+
+    g_autoptr(GPtrArray) invalid = ha_rules_parse(AVOID("priority", "node1:2", ""), nullptr);
+    g_assert_cmpuint(invalid->len, ==, 0);
+}
+
+static void
+test_avoid_conflicts(void)
+{
+    g_assert_cmpuint(count_problems(AVOID("all", "node1,node2,node3,node4", "")), ==, 1);
+    /* Nodes that have not joined yet do not count as avoided members. */
+    g_assert_cmpuint(count_problems(AVOID("most", "node2,node3,node4,node5", "\tstrict 1\n")), ==,
+                     0);
+    g_assert_cmpuint(count_problems(AVOID("a", "node1,node2", "\tstrict 1\n")
+                                        AVOID("b", "node3,node4", "\tstrict 1\n")),
+                     ==, 4); /* each rule, for each of the two VMs */
+    g_assert_cmpuint(count_problems(AVOID("most", "node2,node3,node4",
+                                          "\tstrict 1\n") "resource-affinity: apart\n\tresources "
+                                                          "vm:1,vm:2\n\taffinity negative\n"),
+                     ==, 2);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -178,5 +221,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/rules/implied-twice", test_implied_twice);
     g_test_add_func("/ha/core/rules/room", test_room);
     g_test_add_func("/ha/core/rules/no-room-by-way-of-others", test_no_room_by_way_of_others);
+    g_test_add_func("/ha/core/rules/avoid", test_avoid);
+    g_test_add_func("/ha/core/rules/avoid-conflicts", test_avoid_conflicts);
     return g_test_run();
 }

@@ -17,6 +17,7 @@ typedef struct {
     Kind kind;
     guint vms, nodes; /* bit masks */
     int priority[MOST_NODES];
+    bool avoids; /* it is written as a list of the other nodes */
 } Rule;
 
 typedef struct {
@@ -65,6 +66,9 @@ draw(QRandom *random)
         for (int node = 0; node < drawn.nodes; node++)
             rule->priority[node] =
                 priorities[q_random_between(random, 0, G_N_ELEMENTS(priorities) - 1)];
+        rule->avoids = i % 3 == 1 && rule->nodes != drawn.online;
+        if (rule->avoids)
+            memset(rule->priority, 0, sizeof rule->priority);
     }
     return drawn;
 }
@@ -88,9 +92,10 @@ rules_text(const Drawn *drawn)
                                    rule->kind == TOGETHER ? "positive" : "negative");
             continue;
         }
-        g_string_append_printf(text, "\n\tstrict %d\n\tnodes ", rule->kind == STRICT);
+        g_string_append_printf(text, "\n\taffinity %s\n\tstrict %d\n\tnodes ",
+                               rule->avoids ? "negative" : "positive", rule->kind == STRICT);
         for (int node = 0; node < drawn->nodes; node++) {
-            if (has(rule->nodes, node))
+            if (has(rule->nodes, node) != rule->avoids)
                 g_string_append_printf(text, "node%d:%d,", node + 1, rule->priority[node]);
         }
         g_string_truncate(text, text->len - 1);
@@ -181,11 +186,21 @@ check_conflict_is_minimal(const Drawn *drawn, const HaRuleProblem *problem)
         g_assert_true(!has(conflict, i) || can_place(drawn, conflict & ~(1U << i), NULL));
 }
 
+static GPtrArray *
+check_rules(GPtrArray *rules, int count)
+{
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func(g_free);
+
+    for (int node = 1; node <= count; node++)
+        g_ptr_array_add(nodes, g_strdup_printf("node%d", node));
+    return ha_rules_check(rules, nodes);
+}
+
 static bool
 is_accepted(const Drawn *drawn, const char *text)
 {
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, drawn->nodes);
+    g_autoptr(GPtrArray) problems = check_rules(rules, drawn->nodes);
 
     g_assert_cmpint(problems->len == 0, ==, can_place(drawn, G_MAXUINT, NULL));
     for (guint i = 0; i < problems->len; i++)
@@ -564,8 +579,8 @@ why_unplaced(int nodes, bool by_pairs)
     }
     world->rules_text = g_strdup(text->str);
     g_autoptr(GPtrArray) rules = ha_rules_parse(text->str, NULL);
-    g_autoptr(GPtrArray) none = ha_rules_check(rules, nodes);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, nodes - 1);
+    g_autoptr(GPtrArray) none = check_rules(rules, nodes);
+    g_autoptr(GPtrArray) problems = check_rules(rules, nodes - 1);
     g_assert_cmpuint(none->len, ==, 0);
     g_assert_cmpuint(problems->len, ==, rules->len);
 

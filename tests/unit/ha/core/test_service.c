@@ -395,7 +395,7 @@ test_rule_added_during_wait(Fixture *f, gconstpointer data)
     g_ptr_array_add(nodes, (char *)"node1");
     g_ptr_array_add(nodes, (char *)"node2");
     g_ptr_array_add(nodes, (char *)"node3");
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     f->crm.affinity = affinity;
     f->config->run = g_steal_pointer(&f->run);
