@@ -1,4 +1,10 @@
 # A thin front of Meson. `make demo` and `make check` work on a fresh machine.
+REACH ?= build-reach
+# A run that records uses a build of its own, whose programs mark the functions that they reach.
+ifneq ($(filter 1,$(RECORD))$(filter record,$(MAKECMDGOALS)),)
+BUILD ?= $(REACH)
+MESON_FLAGS ?= -Dreach=true -Doptimization=1 -Ddebug=false
+endif
 BUILD ?= build
 ASAN ?= build-asan
 PACKAGES ?= build-packages
@@ -11,7 +17,7 @@ CHECK_OPTIONS = $(if $(filter 1,$(STRICT)),--strict) $(if $(filter 1,$(RECORD)),
 # Debian leaves it out for normal users, and after `su` without `-`.
 export PATH := $(PATH):/usr/sbin
 
-.PHONY: all demo demo-lab demo-sim check check-compat check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages repository install clean
+.PHONY: all demo demo-lab demo-sim check check-changed record check-compat check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages repository install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
 .NOTPARALLEL:
 
@@ -46,13 +52,23 @@ demo-sim: $(BUILD)/build.ninja
 check: deps all
 	@tools/check $(CHECK_OPTIONS) $(BUILD)
 
+# The tests of `make check` and `make check-more` that reach what has changed since BASE, within MINUTES. DRY=1 only lists them.
+check-changed: $(if $(filter 1,$(DRY)),$(BUILD)/build.ninja,deps all)
+	@ninja -C $(BUILD) build.ninja > /dev/null
+	@tools/check --changed $(if $(BASE),'--base=$(BASE)') $(if $(MINUTES),'--minutes=$(MINUTES)') \
+	    $(if $(filter 1,$(DRY)),--dry-run) $(CHECK_OPTIONS) $(BUILD)
+
+# Records the cost of tests and the functions that they reach: those without a record, or TESTS='unit/* shared/sdn'.
+# RECORD=1 makes `make check`, `make check-more` and `make check-changed` record theirs.
+record: deps all
+	@tools/check --record $(if $(TESTS),'--only=$(TESTS)',--unrecorded) $(CHECK_OPTIONS) $(BUILD)
+
 # The latest release against this build: the same responses, a rolling upgrade, and stored data of every release.
 check-compat: deps $(BUILD)/build.ninja
 	@ninja -C $(BUILD) $(NINJA_FLAGS) lab-programs
 	@STRICT=$(STRICT) tests/compat/run $(BUILD)
 
 # The lab tests and simulated histories that do not fit into `make check`. SHARD=K/8 runs an eighth of them.
-# RECORD=1 writes their durations to tests/durations, by which the shards are balanced.
 check-more: options-more deps all
 	@tools/check --more $(CHECK_OPTIONS) $(BUILD)
 
@@ -120,4 +136,4 @@ install: all
 	@meson install -C $(BUILD)
 
 clean:
-	@rm -rf $(BUILD) $(ASAN) $(PACKAGES)
+	@rm -rf $(BUILD) $(ASAN) $(REACH) $(PACKAGES)

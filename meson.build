@@ -38,6 +38,10 @@ json_dep = dependency('json-glib-1.0')
 
 subdir('tools/pch')
 glib_dep += pch_dep
+if get_option('reach')
+  subdir('tools/reach.d')
+  glib_dep += reach_dep
+endif
 
 check_layers = find_program('tools/check-layers')
 check_pure = find_program('tools/check-pure')

@@ -180,7 +180,8 @@ clean_environment(const char *program_dir)
 {
     static const char *const kept[] = { "ASAN_OPTIONS",     "UBSAN_OPTIONS",
                                         "LSAN_OPTIONS",     "G_DEBUG",
-                                        "G_MESSAGES_DEBUG", "QUORATE_CHECK_INVARIANTS" };
+                                        "G_MESSAGES_DEBUG", "QUORATE_CHECK_INVARIANTS",
+                                        "QUORATE_REACH" };
     g_autofree char *path = g_strdup_printf("PATH=%s:/usr/local/sbin:/usr/local/bin:/usr/sbin:"
                                             "/usr/bin:/sbin:/bin",
                                             program_dir);
