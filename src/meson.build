@@ -13,7 +13,7 @@ folders = [
   'rpc', 'netdev', 'host', 'cluster', 'witness',
   'cfs/client', 'cfs/store', 'cfs/host', 'cfs/fuse', 'cfs/daemon', 'cfs',
   'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block',
-  'guest/confine', 'guest/qemu', 'guest/config', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest/migrate', 'guest', 'guest/node',
+  'guest/confine', 'guest/qemu', 'guest/config', 'guest/fault', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest/migrate', 'guest', 'guest/node',
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',

@@ -8,9 +8,9 @@
 #include "base/text_lines.h"
 #include "cfs/client/queries.h"
 #include "guest/config/history.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "guest/volume/luns.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
 #include "storage/restic/store.h"
@@ -322,9 +322,9 @@ write_data(Backup *backup, GError **error)
     backup->format->writing(backup);
     g_autoptr(JsonObject) result = run_step(backup, "write", error);
     if (result == NULL
-        || !(backup_capture_is_live(backup->capture)
-                 ? guest_luns_confirm(&backup->call, began_ms, error)
-                 : backup_capture_check(backup->capture, error))) {
+        || (!backup_capture_is_live(backup->capture)
+            && !backup_capture_check(backup->capture, error))
+        || !disk_faults_confirm(&backup->call, DISK_USE_BACKUP, began_ms, error)) {
         return false;
     }
     backup->result->size_bytes = (uint64_t)q_json_int(result, "size", 0);

@@ -312,6 +312,7 @@ static const CliCommand commands[] = {
     { "disk resize", &api_qemu_resize,  CLI_WORDS("vmid", "disk", "size"), CLI_ON_THIS_NODE },
     { "disk move", &api_qemu_move_disk, CLI_WORDS("vmid", "disk", "storage"), CLI_ON_THIS_NODE },
     { "disk unlink", &api_qemu_unlink,  CLI_WORDS("vmid", "idlist"),      CLI_ON_THIS_NODE },
+    { "disk accept", &api_qemu_accept_disk, CLI_WORDS("vmid", "disk", "wwid"), CLI_ON_THIS_NODE },
     { "disk rescan", &api_qemu_rescan,  CLI_WORDS(NULL) },
     { "resize",   &api_qemu_resize,     CLI_WORDS("vmid", "disk", "size"), CLI_ON_THIS_NODE | CLI_HIDDEN },
     { "move-disk", &api_qemu_move_disk, CLI_WORDS("vmid", "disk", "storage"), CLI_ON_THIS_NODE | CLI_HIDDEN },

@@ -19,15 +19,13 @@ bool monitor_check_replicas(const MonitorCluster *cluster,
 /* "node/": nodes that are down, and node conditions */
 bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
 
-#define MONITOR_LUN_FAULT_FIELD "lun-fault"
-#define MONITOR_LUN_FAULT_REMEDY                                                                   \
-    "Do as the message says. The VM may have used the other disk meanwhile, so check both disks."
+#define MONITOR_REMEDY_FIELD "remedy" /* of a disk fault */
 #define MONITOR_CORRUPT_DISK_FIELD "corrupt-disk"
 #define MONITOR_CORRUPT_DISK_REMEDY                                                                \
     "Stop the VM. If that disk is replicated, start the VM again: HA then uses the replica, and "  \
     "without HA the error says how to. Otherwise restore a backup, or repair the image with "      \
     "'qemu-img check -r all'; " STORAGE_REPAIR_RISK "."
-/* "paused/": VMs that a fault has paused, and running VMs with a corrupt disk */
+/* "paused/": VMs that a fault has paused, and disk faults */
 bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "locked/": VMs that a failed task has left locked */
 bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);

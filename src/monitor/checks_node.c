@@ -3,6 +3,7 @@
 #include "base/disk_stall.h"
 #include "cfs/client/conditions.h"
 #include "guest/node/paused.h"
+#include "guest/node/steward.h"
 #include "storage/core/storage_cfg.h"
 
 enum { NODE_DOWN_MS = 20 * 1000 };
@@ -107,6 +108,12 @@ monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings)
     return true;
 }
 
+static const char *
+remedy_of(const DiskFault *fault)
+{
+    return fault->remedy != NULL ? fault->remedy : "Do as the message says.";
+}
+
 static void
 add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
 {
@@ -118,7 +125,7 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     g_autofree char *end = g_strdup_printf("VM %s is no longer paused on node '%s'", vmid, node);
     g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
                                             is_corrupt             ? MONITOR_CORRUPT_DISK_REMEDY
-                                            : pause->has_lun_fault ? MONITOR_LUN_FAULT_REMEDY
+                                            : pause->fault != NULL ? remedy_of(pause->fault)
                                             : strcmp(pause->state, "io-error") == 0
                                                 ? "Free space on its storage, or repair the "
                                                   "storage. The VM then resumes within a minute."
@@ -129,7 +136,10 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     if (is_corrupt) {
         notify_event_set_field(event, MONITOR_CORRUPT_DISK_FIELD, pause->corrupt);
     }
-    notify_event_set_field(event, MONITOR_LUN_FAULT_FIELD, pause->has_lun_fault ? "1" : NULL);
+    if (pause->fault != NULL) {
+        notify_event_set_field(event, pause->fault->field, "1");
+        notify_event_set_field(event, MONITOR_REMEDY_FIELD, remedy_of(pause->fault));
+    }
     notify_findings_add(findings, key, 0, 0, event, end);
 }
 
@@ -151,15 +161,59 @@ add_corrupt_disk(NotifyFindings *findings, const char *node, const GuestPause *p
     notify_findings_add(findings, key, 0, 0, event, end);
 }
 
+static void
+add_disk_fault(NotifyFindings *findings, const char *node, const DiskFault *fault)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", fault->vmid);
+    g_autofree char *key = g_strdup_printf("paused/%s/%s/%s", node, vmid, fault->kind);
+    g_autofree char *title = g_strdup_printf(
+        "VM %s %s node '%s': %s", vmid,
+        (fault->blocks & DISK_USE_START) != 0 ? "cannot start on" : "has a disk fault on", node,
+        fault->text);
+    g_autofree char *end =
+        g_strdup_printf("VM %s no longer has that disk fault on node '%s'", vmid, node);
+    g_autofree char *body = g_strdup_printf("%s\n%s\n", title, remedy_of(fault));
+    NotifyEvent *event = notify_event_new("disk-fault", node, NOTIFY_ERROR, title, body);
+
+    notify_event_set_field(event, "vmid", vmid);
+    notify_event_set_field(event, "fault", fault->kind);
+    notify_event_set_field(event, MONITOR_REMEDY_FIELD, remedy_of(fault));
+    notify_findings_add(findings, key, 0, 0, event, end);
+}
+
+/* Those that are not reported with @pauses. Other nodes that have tried the VM repeat its fault. */
+static void
+add_disk_faults(NotifyFindings *findings, const char *node, const char *status,
+                const GPtrArray *pauses)
+{
+    g_autoptr(JsonObject) value = q_json_parse_object(status, -1, NULL);
+    g_autoptr(GPtrArray) faults = disk_faults_parse(value);
+
+    for (guint i = 0; i < faults->len; i++) {
+        const DiskFault *fault = faults->pdata[i];
+        const GuestPause *pause = guest_pauses_find(pauses, fault->vmid);
+
+        if (fault->is_home && fault->blocks != 0 && !g_str_equal(fault->kind, DISK_FAULT_CORRUPT)
+            && (pause == NULL || pause->fault == NULL
+                || !g_str_equal(pause->fault->kind, fault->kind))) {
+            add_disk_fault(findings, node, fault);
+        }
+    }
+}
+
 bool
 monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings)
 {
     for (guint i = 0; i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
-        g_autoptr(GPtrArray) pauses =
-            node->online ? guest_pauses_read(cluster->cfs, node->name) : NULL;
+        g_autofree char *status =
+            node->online ? cfs_status_get(cluster->cfs, node->name, GUEST_HALTED_KEY, NULL) : NULL;
+        g_autoptr(GPtrArray) pauses = guest_pauses_parse(status);
 
-        for (guint k = 0; pauses != NULL && k < pauses->len; k++) {
+        if (status != NULL) {
+            add_disk_faults(findings, node->name, status, pauses);
+        }
+        for (guint k = 0; k < pauses->len; k++) {
             const GuestPause *pause = pauses->pdata[k];
 
             if (pause->is_fault) {

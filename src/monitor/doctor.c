@@ -96,8 +96,8 @@ remedy_of(const char *check, const NotifyEvent *event)
     if (notify_event_field(event, MONITOR_CORRUPT_DISK_FIELD) != NULL) {
         return MONITOR_CORRUPT_DISK_REMEDY;
     }
-    if (notify_event_field(event, MONITOR_LUN_FAULT_FIELD) != NULL) {
-        return MONITOR_LUN_FAULT_REMEDY;
+    if (notify_event_field(event, MONITOR_REMEDY_FIELD) != NULL) {
+        return notify_event_field(event, MONITOR_REMEDY_FIELD);
     }
     /* clang-format off */
     static const struct {

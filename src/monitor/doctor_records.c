@@ -62,6 +62,7 @@ static const SharedRecord shared_records[] = {
     { "replica-verification/*",     "Verify that job again, which rewrites the file: pvesr verify JOB", verification_is_damaged },
     { "priv/operations/*",          "Remove the damaged lines, and look for volumes that were left behind: qm disk rescan", effects_are_damaged },
     { "priv/disk-history/*.json",   "Remove the file, and verify that VM's replicas: pvesr verify JOB" },
+    { "priv/disk-ids/*.json",       "Make sure that each drive of that VM leads to the right disk, and remove the file" },
     { "priv/cluster-shutdown.json", "Remove the file. If 'ha-manager status' shows HA as disarmed, arm it" },
     { "priv/rolling-update.json",   "Remove the file, and check with 'ha-manager status' that no node is left in maintenance" },
     { "nodes/*/evacuated.json",     "Remove the file, and migrate or start the VMs that were on that node before its maintenance" },

@@ -69,7 +69,7 @@ more_lab_tests = [
   'restic-sync', 'second-site',
   'live-restore',
   'confinement', 'restic', 'restic-servers',
-  'backup-jobs', 'backup-lost-node', 'data-rights', 'storage-servers', 'renumbered-lun-ha', 'node-disks', 'api-terraform',
+  'backup-jobs', 'backup-lost-node', 'data-rights', 'storage-servers', 'renumbered-lun-ha', 'renumbered-lun-failover', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'ha-replica-limits', 'witness-distant', 'rooms',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

@@ -42,6 +42,24 @@ soon 30 io-error "another disk of a VM is full" state 101
 tgt -m target -o unbind -t 1 -I ALL && n rm $work/full/filler && n qm resume 101
 same "$(state 101)" running "it resumes although the target refuses new logins"
 
-n qm stop 100 && n qm stop 101 && n umount $work/full && n pvesm remove san 2> /dev/null && n pvesm remove direct 2> /dev/null &&
+tgt -m target -o bind -t 1 -I ALL && n qm stop 101 && n qm destroy 101 > /dev/null && n umount $work/full
+
+create() { n qm create "$1" --memory 32 "${guest_idle[@]}" --virtio0 direct:lun2 > /dev/null; }
+starts() { n qm start "$1" > /dev/null && n qm stop "$1"; }
+refused="*is another disk now*exit [!0]*"
+create 101 && unmap 2 && map 2 dddd
+is "$(run qm start 101)" "$refused" "a stopped VM does not start on another disk"
+is "$(run qm clone 101 102 --full --storage local)" "$refused" "nor is that disk cloned"
+soon 10 "*VM 101 cannot start*qm disk accept 101 virtio0 3*" "the doctor prints the command that accepts it" run pvecm doctor
+unmap 2 && map 2 cccc && starts 101; ok "it starts when its own disk is back"
+unmap 2 && map 2 dddd && accept=$(run qm start 101 | grep -o 'qm disk accept.*' | head -1)
+is "$(run qm disk accept 101 virtio0 30000000000000000)" "*has the WWID*exit [!0]*" "a mistyped WWID is not accepted"
+n sh -c "$accept" && starts 101; ok "the printed command lets it start"
+n qm set 101 --delete virtio0 > /dev/null && unmap 2 && map 2 cccc && n qm set 101 --virtio0 direct:lun2 > /dev/null && starts 101
+ok "so does attaching the LUN again"
+n rm /etc/pve/qemu-server/101.conf && unmap 2 && map 2 dddd && create 101 && starts 101; ok "a new VM with that ID has its own disk"
+n qm destroy 101 > /dev/null && ! n test -e /etc/pve/priv/disk-ids/101.json; ok "a destroyed VM leaves no WWID"
+
+n qm stop 100 && n pvesm remove san 2> /dev/null && n pvesm remove direct 2> /dev/null &&
     tgt -m target -o delete --force -t 1 && tgt -m system -o delete && n rm -r $work
 ok "the target is removed"

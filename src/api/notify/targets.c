@@ -292,13 +292,13 @@ add_replication_jobs(ApiCall *call, CfsClient *cfs, JsonArray *rows, GError **er
 static JsonNode *
 values_run(ApiCall *call, const void *data, GError **error)
 {
-    static const char *const types[] = { "fencing",      "replication",    "vzdump",
-                                         "ha-recovered", "ha-error",       "ha-held",
-                                         "quorum",       "storage",        "link",
-                                         "redundancy",   "replica-age",    "certificate",
-                                         "node-down",    "node-condition", "vm-paused",
-                                         "vm-crashed",   "rolling-update", "replica-sync",
-                                         "vm-locked",    "backup-age",     "disk-corrupt" };
+    static const char *const types[] = {
+        "fencing",      "replication",    "vzdump",       "ha-recovered",   "ha-error",
+        "ha-held",      "quorum",         "storage",      "link",           "redundancy",
+        "replica-age",  "certificate",    "node-down",    "node-condition", "vm-paused",
+        "vm-crashed",   "rolling-update", "replica-sync", "vm-locked",      "backup-age",
+        "disk-corrupt", "disk-fault"
+    };
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     g_autoptr(JsonArray) rows = json_array_new();

@@ -4,7 +4,9 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/volumes.h"
 #include "guest/disk/disk_change.h"
+#include "guest/fault/disk_ids.h"
 #include "guest/operation/operation.h"
+#include "storage/core/volume_id.h"
 
 /* What is done to disks of a guest: /nodes/{node}/qemu/{vmid}/{resize,move_disk,unlink}, rescan. */
 
@@ -15,6 +17,7 @@ typedef struct {
     char *size;
     char *storage;
     char *format;
+    char *wwid;
     bool delete;
     int64_t bwlimit;
     uint32_t target_vmid;
@@ -128,6 +131,62 @@ const ApiMethod api_qemu_resize = {
     .needs_quorum = true,
     .prepare = resize_prepare,
     .run = resize_run,
+};
+
+/* ------------------------------------------------------------------ accept */
+
+static const ApiParam accept_params[] = {
+    QEMU_PARAM_NODE(DiskArgs),
+    QEMU_PARAM_VMID(DiskArgs),
+    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the VM."),
+    API_PARAM(DiskArgs, wwid, API_STRING, .pattern = "[23][0-9a-f]{16,}|none",
+              .doc = "WWID that the refusal names; `none` for a disk without one."),
+    { 0 },
+};
+
+/* The node may be any, because the VM's own may be offline. */
+static JsonNode *
+accept_run(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL) {
+        return NULL;
+    }
+    g_autofree char *node = guest_find_node(cfs, args->vmid, NULL);
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, args->vmid, error);
+    if (file == NULL) {
+        return NULL;
+    }
+    const GuestSection *pending = guest_config_pending(file->config);
+    g_autofree char *volume = guest_volume_of(
+        guest_get(pending, args->disk) != NULL ? pending : guest_config_main(file->config),
+        args->disk);
+    g_autoptr(VolumeId) id = volume != NULL ? volume_id_parse(volume, NULL) : NULL;
+    if (id == NULL) {
+        api_blame(error, "disk", "VM %u has no volume as %s", args->vmid, args->disk);
+        return NULL;
+    }
+    return api_require(call, "Datastore.Allocate", error, "/storage/%s", volume_id_storage(id))
+                   && disk_ids_accept(cfs, args->vmid, volume, args->wwid, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_qemu_accept_disk = {
+    .verb = API_PUT,
+    .path = "/nodes/{node}/qemu/{vmid}/accept_disk",
+    .doc = "Let the VM start on the disk that its volume leads to now, although that has another "
+           "WWID than before. Also needs Datastore.Allocate on the storage.",
+    .params = accept_params,
+    .returns = API_NULL,
+    .access = "perm(/vms/{vmid}, VM.Config.Disk)+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .since = 6,
+    .run = accept_run,
 };
 
 /* ------------------------------------------------------------------ move */
@@ -357,5 +416,6 @@ const ApiMethod api_qemu_rescan = {
 };
 
 const ApiMethod *const api_qemu_disk_methods[] = {
-    &api_qemu_resize, &api_qemu_move_disk, &api_qemu_unlink, &api_qemu_rescan, NULL,
+    &api_qemu_resize, &api_qemu_move_disk,   &api_qemu_unlink,
+    &api_qemu_rescan, &api_qemu_accept_disk, NULL,
 };

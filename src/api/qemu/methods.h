@@ -46,6 +46,7 @@ extern const ApiMethod api_qemu_clone;
 extern const ApiMethod api_qemu_template;
 extern const ApiMethod api_qemu_import;
 extern const ApiMethod api_qemu_resize;
+extern const ApiMethod api_qemu_accept_disk;
 extern const ApiMethod api_qemu_move_disk;
 extern const ApiMethod api_qemu_unlink;
 extern const ApiMethod api_qemu_rescan;

@@ -9,11 +9,11 @@
 #include "guest/disk/graph_cleanup.h"
 #include "guest/disk/pivot.h"
 #include "guest/disk/precopy.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/qemu/filter.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/volume/disks.h"
-#include "guest/volume/luns.h"
 #include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -466,7 +466,7 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, G
     int64_t bytes = 0, began_ms = q_clock_mono_ms();
     if (!operation_record(vmid, &mirror, error)
         || !fill_target(copy, key, volume, node, &bytes, error)
-        || !guest_luns_confirm(copy->call, began_ms, error)) {
+        || !disk_faults_confirm(copy->call, DISK_USE_COPY, began_ms, error)) {
         return false;
     }
     double gib = (double)bytes / (1 << 30);

@@ -13,7 +13,6 @@
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/volume/disks.h"
-#include "guest/volume/luns.h"
 #include "sys/clock.h"
 
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */
@@ -680,7 +679,6 @@ guest_plug(const GuestCall *call, const char *const *keys, GError **error)
     if (operation == NULL || !plug_open(&plug, &as_it_runs, error)) {
         return false;
     }
-    guest_luns_record(call, guest_config_main(plug.file->config));
     plug_some(&plug, false, &problems);
     plug_some(&plug, true, &problems);
     retry_boot_order(&plug);
@@ -688,7 +686,6 @@ guest_plug(const GuestCall *call, const char *const *keys, GError **error)
         return false;
     }
     operation_forget(call->vmid, EFFECT_PLUGGED, NULL);
-    guest_luns_record(call, guest_config_main(plug.file->config));
     if (problems != NULL) {
         return q_propagate_error(error, &problems);
     }

@@ -3,11 +3,11 @@
 #include "guest/core/volumes.h"
 #include "guest/device/cloudinit.h"
 #include "guest/device/tpm.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
 #include "guest/disk/tracking.h"
-#include "guest/volume/luns.h"
 #include "sys/clock.h"
 
 /*
@@ -123,9 +123,9 @@ mirror_disks(const Source *source, GError **error)
 static bool
 go_ahead(Source *source, GError **error)
 {
-    /* The target has just recorded the WWIDs that the LUNs have now. */
+    /* The target has just opened the disks. */
     return copy_ahead(source, error) && migrate_wait_for_target(source, error)
-           && guest_luns_confirm(&source->job->call, source->began_ms, error)
+           && disk_faults_confirm(&source->job->call, DISK_USE_MIGRATION, source->began_ms, error)
            && mirror_disks(source, error);
 }
 

@@ -9,6 +9,7 @@
 #include "guest/device/cloudinit.h"
 #include "guest/device/hook.h"
 #include "guest/device/ports.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/qemu/changes.h"
 #include "guest/migrate/handover.h"
@@ -228,6 +229,7 @@ run_qemu(Target *target, GError **error)
     target->build.is_padded = job->is_padded;
     target->build.cpu = job->cpu;
     if (!guest_hook_arriving(&job->call, job->source, "pre-start", &target->given_up, error)
+        || !disk_faults_check_start(&job->call, section, error)
         || !guest_cloudinit_arrive(&job->call, target->config, error)
         || !guest_build(&job->call, section, &target->build, error)) {
         return false;

@@ -3,48 +3,10 @@
 #include "guest/config/file.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
-#include "guest/qemu/corrupt.h"
-#include "guest/qemu/process.h"
+#include "guest/qemu/qmp.h"
 #include "storage/storage.h"
 
 enum { QMP_MS = 3000 };
-
-/* (transfer full) (nullable) */
-static char *
-find_drive(uint32_t vmid, const char *known)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_MS, NULL);
-    char *drive = NULL;
-
-    if (!corrupt_find_drive(qmp, &drive, NULL)) {
-        return g_strdup(known);
-    }
-    /* Not without @known: QEMU logs the mark before it gives the disk up. */
-    if (known != NULL && drive == NULL) {
-        corrupt_forget(vmid);
-    }
-    return drive;
-}
-
-JsonObject *
-guest_find_corrupt_disks(JsonObject *known, bool *is_incomplete)
-{
-    g_autoptr(GArray) vmids = guest_list_running();
-    JsonObject *drives = json_object_new();
-
-    *is_incomplete = false;
-    for (guint i = 0; i < vmids->len; i++) {
-        uint32_t vmid = g_array_index(vmids, uint32_t, i);
-        g_autofree char *name = g_strdup_printf("%u", vmid);
-        bool is_logged = corrupt_is_logged(vmid);
-        g_autofree char *drive =
-            is_logged ? find_drive(vmid, q_json_string(known, name, NULL)) : NULL;
-
-        *is_incomplete |= is_logged && drive == NULL;
-        q_json_set_optional(drives, name, drive);
-    }
-    return drives;
-}
 
 static bool
 is_on_local_storage(CfsClient *cfs, const char *volid)

@@ -3,11 +3,6 @@
 
 /* The disks that a running QEMU has marked as corrupt (guest/qemu/corrupt.h). */
 
-/** guest_find_corrupt_disks: (transfer full): {VMID: drive} for the running VMs of this node.
- *  @known: the previous result. It stays valid for a QEMU that does not respond.
- *  @is_incomplete: (out): a QEMU has logged a mark, but is busy or still writes it to the image */
-JsonObject *guest_find_corrupt_disks(JsonObject *known, bool *is_incomplete);
-
 /** guest_corrupt_disk_needs_replica: replication may copy the corrupt @drive, and the VM cannot do
  *  without it: it is paused, or its guest has failed to read from it.
  *  @is_paused: by a request to that disk */

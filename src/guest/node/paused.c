@@ -24,6 +24,7 @@ pause_free(gpointer data)
     g_free(pause->state);
     g_free(pause->cause);
     g_free(pause->corrupt);
+    disk_fault_free(pause->fault);
     g_free(pause);
 }
 
@@ -64,40 +65,45 @@ mark_suspended(GPtrArray *pauses, JsonArray *vmids)
 }
 
 static void
-mark_corrupt(GPtrArray *pauses, JsonObject *drives)
+mark_corrupt(GPtrArray *pauses, const DiskFault *fault)
 {
-    g_autoptr(GList) vmids = drives != NULL ? json_object_get_members(drives) : NULL;
+    GuestPause *pause = (GuestPause *)guest_pauses_find(pauses, fault->vmid);
 
-    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-        GuestPause *pause = (GuestPause *)guest_pauses_find(
-            pauses, (uint32_t)g_ascii_strtoull(vmid->data, NULL, 10));
+    if (pause == NULL) {
+        g_autofree char *vmid = g_strdup_printf("%u", fault->vmid);
 
-        if (pause == NULL) {
-            pause = pause_new(vmid->data, "running", NULL);
-            g_ptr_array_add(pauses, pause);
-        }
-        g_free(pause->corrupt);
-        pause->corrupt = g_strdup(q_json_string(drives, vmid->data, ""));
-        if (pause->is_final || g_str_equal(pause->state, "running")) {
-            g_free(pause->cause);
-            pause->cause =
-                g_strdup_printf("QEMU has marked its disk %s as corrupt", pause->corrupt);
-        }
+        pause = pause_new(vmid, "running", NULL);
+        g_ptr_array_add(pauses, pause);
+    }
+    g_free(pause->corrupt);
+    pause->corrupt = g_strdup(fault->drive != NULL ? fault->drive : "");
+    if (pause->is_final || g_str_equal(pause->state, "running")) {
+        g_free(pause->cause);
+        pause->cause = g_strdup_printf("QEMU has marked its disk %s as corrupt", pause->corrupt);
     }
 }
 
+/* @faults: loses those that explain a pause. One that blocks the VM goes before a warning. */
 static void
-mark_lun_faults(GPtrArray *pauses, JsonObject *reasons)
+mark_faults(GPtrArray *pauses, GPtrArray *faults)
 {
-    for (guint i = 0; reasons != NULL && i < pauses->len; i++) {
-        GuestPause *pause = pauses->pdata[i];
-        g_autofree char *vmid = g_strdup_printf("%u", pause->vmid);
-        const char *reason = q_json_string(reasons, vmid, NULL);
+    for (guint i = faults->len; i-- > 0;) {
+        const DiskFault *fault = faults->pdata[i];
+        GuestPause *pause = (GuestPause *)guest_pauses_find(pauses, fault->vmid);
 
-        if (reason != NULL && !pause->is_by_ha && q_is_word_of("paused io-error", pause->state)) {
+        if (fault->field != NULL && pause != NULL && !pause->is_by_ha
+            && q_is_word_of("paused io-error", pause->state)
+            && (pause->fault == NULL || pause->fault->blocks == 0)) {
             g_free(pause->cause);
-            pause->cause = g_strdup(reason);
-            pause->is_fault = pause->has_lun_fault = true;
+            pause->cause = g_strdup(fault->text);
+            pause->is_fault = true;
+            disk_fault_free(pause->fault);
+            pause->fault = g_ptr_array_steal_index(faults, i);
+        }
+    }
+    for (guint i = 0; i < faults->len; i++) {
+        if (g_str_equal(((const DiskFault *)faults->pdata[i])->kind, DISK_FAULT_CORRUPT)) {
+            mark_corrupt(pauses, faults->pdata[i]);
         }
     }
 }
@@ -125,8 +131,8 @@ guest_pauses_parse(const char *text)
                                   errors != NULL ? q_json_string(errors, vmid->data, NULL) : NULL));
     }
     mark_suspended(pauses, value != NULL ? q_json_array(value, "suspended") : NULL);
-    mark_lun_faults(pauses, value != NULL ? q_json_object(value, "luns") : NULL);
-    mark_corrupt(pauses, value != NULL ? q_json_object(value, "corrupt") : NULL);
+    g_autoptr(GPtrArray) faults = disk_faults_parse(value);
+    mark_faults(pauses, faults);
     g_ptr_array_sort(pauses, compare_pauses);
     return pauses;
 }

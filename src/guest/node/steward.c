@@ -7,7 +7,7 @@
 #include "guest/migrate/migrate.h"
 #include "guest/node/ballooning.h"
 #include "guest/node/corrupt_disk.h"
-#include "guest/node/lun_watch.h"
+#include "guest/node/fault_watch.h"
 #include "guest/node/onboot.h"
 #include "guest/node/paused.h"
 #include "guest/node/post_stop.h"
@@ -16,6 +16,7 @@
 #include "guest/power/lifecycle_priv.h"
 #include "guest/power/restore_task.h"
 #include "guest/qemu/frozen.h"
+#include "storage/disk_fault_record.h"
 #include "sys/log.h"
 
 #define ROUND_S 60
@@ -30,19 +31,14 @@ struct GuestSteward {
     GuestWatchFunc notify;
     gpointer data;
     CfsClient *cfs; /* to hear of quorum, and to tell who stands still */
-    guint round_source, soon_source, still_source, balloon_source, lun_source;
-    bool busy, again;    /* a look is under way; another one is wanted after it */
-    bool boots;          /* guests are started with the node, which takes as long as they ask for */
-    bool deletes;        /* leftover volumes are being deleted */
-    bool balloons;       /* a round of ballooning is under way */
-    bool checks_luns;    /* so is a round over the LUNs */
-    bool halted;         /* the last published status listed paused VMs */
-    int refs;            /* the daemon, and what is under way */
-    JsonObject *luns;    /* as guest_lun_round() */
-    JsonObject *corrupt; /* as guest_find_corrupt_disks(); unchanged while it is busy */
-    JsonObject *next_corrupt;   /* belongs to the thread while it is busy */
-    bool corrupt_is_incomplete; /* likewise */
-    int corrupt_retries;        /* left since QEMU's last event, while the result is incomplete */
+    guint round_source, soon_source, still_source, balloon_source;
+    bool busy, again; /* a look is under way; another one is wanted after it */
+    bool boots;       /* guests are started with the node, which takes as long as they ask for */
+    bool deletes;     /* leftover volumes are being deleted */
+    bool balloons;    /* a round of ballooning is under way */
+    bool halted;      /* the last published status listed paused VMs */
+    int refs;         /* the daemon, and what is under way */
+    FaultWatch *faults;
 };
 
 static void
@@ -50,8 +46,6 @@ steward_unref(GuestSteward *steward)
 {
     if (--steward->refs == 0) {
         g_free(steward->program);
-        json_object_unref(steward->corrupt);
-        json_object_unref(steward->luns);
         g_free(steward);
     }
 }
@@ -102,13 +96,15 @@ retry_storage_errors(const GuestSteward *steward, CfsClient *cfs)
         GuestCall call = {
             .cfs = cfs, .vmid = pause->vmid, .undo = &guest_effects, .say = guest_say_nothing
         };
-        g_autofree char *name = g_strdup_printf("%u", call.vmid);
-        const char *drive = q_json_string(steward->next_corrupt, name, NULL);
+        g_autoptr(DiskFault) corrupt = disk_fault_record_get(call.vmid, DISK_FAULT_CORRUPT);
+        const char *drive = corrupt != NULL ? corrupt->drive : NULL;
         g_autoptr(GError) error = NULL;
 
         if ((drive != NULL || g_str_equal(pause->state, "io-error"))
             && !handle_storage_error(steward, &call, drive, pause->is_final, &error)) {
-            q_warn("VM %u: %s", call.vmid, error->message);
+            g_autofree char *vm = g_strdup_printf("VM %u", call.vmid);
+
+            q_warn("%s: %s", vm, q_error_message_without(error, vm));
         }
     }
 }
@@ -122,8 +118,6 @@ reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable
     bool unsettled = false;
     g_autoptr(CfsClient) cfs = cfs_client_connect(steward->program, &error);
 
-    steward->next_corrupt =
-        guest_find_corrupt_disks(steward->corrupt, &steward->corrupt_is_incomplete);
     /* A VM cannot leave with the record of a dead run or of an unfinished migration. */
     if (cfs != NULL) {
         cfs_client_set_relay(cfs, true);
@@ -207,29 +201,6 @@ start_deleting(GuestSteward *steward)
     }
 }
 
-static void tell_halted(GuestSteward *steward);
-
-/* Returns: whether they have changed */
-static bool
-take_corrupt_disks(GuestSteward *steward)
-{
-    g_autoptr(JsonObject) before = steward->corrupt;
-    g_autoptr(GList) vmids = json_object_get_members(steward->next_corrupt);
-
-    steward->corrupt = g_steal_pointer(&steward->next_corrupt);
-    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-        if (!json_object_has_member(before, vmid->data)) {
-            q_warn("VM %s: QEMU has marked its disk %s as corrupt", (char *)vmid->data,
-                   q_json_string(steward->corrupt, vmid->data, ""));
-        }
-    }
-    bool have_changed = !json_object_equal(before, steward->corrupt);
-    if (have_changed && steward->watch != NULL) {
-        tell_halted(steward);
-    }
-    return have_changed;
-}
-
 static gboolean
 look_soon(gpointer data)
 {
@@ -253,11 +224,6 @@ reconciled(GObject *source, GAsyncResult *result, gpointer data)
         q_warn("cannot check the VMs: %s", error->message);
     }
     steward->busy = false;
-    unsettled |= take_corrupt_disks(steward); /* the VM may have paused meanwhile */
-    if (steward->corrupt_is_incomplete && steward->corrupt_retries > 0) {
-        steward->corrupt_retries--;
-        unsettled = true;
-    }
     if (error == NULL && steward->watch != NULL) {
         start_with_node(steward);
         start_deleting(steward);
@@ -337,49 +303,6 @@ look_at_balloons(gpointer data)
 }
 
 static void
-check_luns(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
-{
-    g_task_return_pointer(task, guest_lun_round(program), (GDestroyNotify)json_object_unref);
-}
-
-static void
-checked_luns(GObject *source, GAsyncResult *result, gpointer data)
-{
-    GuestSteward *steward = data;
-    g_autoptr(JsonObject) luns = g_task_propagate_pointer(G_TASK(result), NULL);
-
-    steward->checks_luns = false;
-    if (steward->watch != NULL && !json_object_equal(luns, steward->luns)) {
-        g_autoptr(GList) vmids = json_object_get_members(luns);
-
-        for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-            if (!json_object_has_member(steward->luns, vmid->data)) {
-                q_warn("VM %s: %s", (char *)vmid->data, q_json_string(luns, vmid->data, ""));
-            }
-        }
-        json_object_unref(steward->luns);
-        steward->luns = json_object_ref(luns);
-        tell_halted(steward);
-    }
-    steward_unref(steward);
-}
-
-static gboolean
-look_at_luns(gpointer data)
-{
-    GuestSteward *steward = data;
-
-    if (!steward->checks_luns) {
-        steward->checks_luns = true;
-        steward->refs++;
-        g_autoptr(GTask) task = g_task_new(NULL, NULL, checked_luns, steward);
-        g_task_set_task_data(task, g_strdup(steward->program), g_free);
-        g_task_run_in_thread(task, check_luns);
-    }
-    return G_SOURCE_CONTINUE;
-}
-
-static void
 on_told(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
     /* What was lost with the connection is told again when it is made anew. */
@@ -400,8 +323,7 @@ tell_halted(GuestSteward *steward)
     json_object_set_object_member(value, "guests", guests);
     json_object_set_object_member(value, "errors", guest_watch_io_errors(steward->watch));
     json_object_set_array_member(value, "suspended", guest_watch_suspended(steward->watch));
-    json_object_set_object_member(value, "corrupt", json_object_ref(steward->corrupt));
-    json_object_set_object_member(value, "luns", json_object_ref(steward->luns));
+    disk_faults_publish(fault_watch_faults(steward->faults), value);
     g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);
@@ -417,7 +339,7 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     bool has_changed = event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted);
 
     if (is_corrupt) {
-        steward->corrupt_retries = ROUND_S * 1000 / MOVING_MS;
+        fault_watch_suspect(steward->faults, vmid);
     }
     if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
@@ -429,6 +351,18 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     }
     if (steward->notify != NULL) {
         steward->notify(vmid, event, steward->data);
+    }
+}
+
+/* HA may have to replace a corrupt disk by its replica. */
+static void
+on_faults(gpointer data)
+{
+    GuestSteward *steward = data;
+
+    tell_halted(steward);
+    if (steward->soon_source == 0) {
+        steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
     }
 }
 
@@ -469,8 +403,7 @@ guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWat
     steward->notify = notify;
     steward->data = data;
     steward->refs = 1;
-    steward->corrupt = json_object_new();
-    steward->luns = json_object_new();
+    steward->faults = fault_watch_new(program, on_faults, steward);
     static const char *const prefixes[] = { IMPORT_STATE_FILE, NULL };
     steward->watch = guest_watch_new(on_event, steward);
     steward->cfs = cfs_client_new_async(program, on_connected, NULL, steward);
@@ -479,7 +412,6 @@ guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWat
     steward->round_source = g_timeout_add_seconds(ROUND_S, look_again, steward);
     steward->still_source = g_timeout_add_seconds(STILL_S, look_at_still, steward);
     steward->balloon_source = g_timeout_add_seconds(GUEST_BALLOONING_S, look_at_balloons, steward);
-    steward->lun_source = g_timeout_add_seconds(GUEST_LUN_ROUND_S, look_at_luns, steward);
     return steward;
 }
 
@@ -497,7 +429,7 @@ guest_steward_free(GuestSteward *steward)
         g_clear_handle_id(&steward->soon_source, g_source_remove);
         g_clear_handle_id(&steward->still_source, g_source_remove);
         g_clear_handle_id(&steward->balloon_source, g_source_remove);
-        g_clear_handle_id(&steward->lun_source, g_source_remove);
+        g_clear_pointer(&steward->faults, fault_watch_free);
         g_clear_pointer(&steward->watch, guest_watch_free);
         g_clear_pointer(&steward->cfs, cfs_client_free);
         steward_unref(steward);

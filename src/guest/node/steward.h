@@ -9,7 +9,7 @@
 typedef struct GuestSteward GuestSteward;
 
 /* Its status key: {"node": NODE, "guests": as guest_watch_halted(), "errors": as
- * guest_watch_io_errors(), "corrupt": as guest_find_corrupt_disks()}. */
+ * guest_watch_io_errors(), and the members of disk_faults_publish()}. */
 #define GUEST_HALTED_KEY "halted"
 
 /** GuestRecoverable: HA would start the VM on another node without anybody's consent. It is called

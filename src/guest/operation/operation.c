@@ -1,11 +1,10 @@
 #include <string.h>
 #include <unistd.h>
+#include "guest/fault/disk_faults.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/operation/restore_guard.h"
-#include "guest/qemu/corrupt.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
-#include "storage/lun_fault.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "task/task.h"
@@ -26,7 +25,8 @@ struct Operation {
     OperationCheck check;
     gconstpointer check_data;
     bool has_taken[LOCKS]; /* no outer operation holds that lock */
-    bool has_stored;       /* it has added entries in /etc/pve */
+    bool may_change_disks;
+    bool has_stored; /* it has added entries in /etc/pve */
 
     /* Of the root alone. */
     Journal *journal;
@@ -299,10 +299,33 @@ settle(Operation *operation, GError **error)
     return true;
 }
 
-static bool
-check_disks(uint32_t vmid, GError **error)
+/* A start and a resume consult the table themselves: a hook script may provide the disks first, and
+ * a resume has the row of a pause. */
+static DiskUse
+use_of_disks(const OperationRow *row)
 {
-    return corrupt_check_vm(vmid, error) && (!guest_running(vmid) || lun_fault_check(vmid, error));
+    static const DiskUse uses[OPERATION_KINDS] = {
+        [OPERATION_HIBERNATE] = DISK_USE_COPY | DISK_USE_RUN,
+        [OPERATION_CLONE_STOPPED] = DISK_USE_COPY,
+        [OPERATION_MIGRATE] = DISK_USE_MIGRATION,
+        [OPERATION_BACKUP] = DISK_USE_BACKUP,
+        [OPERATION_REPLICATE] = DISK_USE_REPLICATION,
+        [OPERATION_SYNC] = DISK_USE_REPLICATION,
+    };
+    DiskUse use = uses[row - operation_row(0)];
+
+    return use == 0 && (row->flags & OPERATION_NEEDS_DISKS) != 0 ? DISK_USE_COPY : use;
+}
+
+/* A start reports its disks itself, and a stop must not wait for a storage. */
+static bool
+may_change_disks(const Operation *operation)
+{
+    const OperationRow *row = operation->row;
+
+    return operation->has_taken[LOCK_CONFIG] && row->config == OPERATION_EXCLUSIVE
+           && operation->call.cfs != NULL && (row->flags & OPERATION_INTERNAL) == 0
+           && row != operation_row(OPERATION_START) && row != operation_row(OPERATION_STOP);
 }
 
 /* @pushed: (transfer full) */
@@ -312,16 +335,20 @@ enter(Operation *pushed, int wait_ms, GError **error)
     g_autoptr(Operation) operation = pushed;
     bool replicates = (operation->row->flags & OPERATION_REPLICATES) != 0
                       || operation->row == operation_row(OPERATION_SYNC);
-    bool needs_disks = (operation->row->flags & OPERATION_NEEDS_DISKS) != 0;
+    DiskUse use = use_of_disks(operation->row);
 
     if (!undo_check_table(&operation->call, error)
-        || (needs_disks && !check_disks(operation->call.vmid, error))
+        || (use != 0 && !disk_faults_check(&operation->call, use, error))
         || !take_locks(operation, wait_ms, error)
         || (replicates && !restore_guard_check_replication(&operation->call, error))
         || !settle(operation, error)
         || (operation->row->run_state == OPERATION_EXCLUSIVE
             && !take_run_state(operation, wait_ms, error))) {
         return NULL;
+    }
+    operation->may_change_disks = may_change_disks(operation);
+    if (operation->may_change_disks) {
+        disk_faults_follow(&operation->call, false);
     }
     operation_step(operation->call.vmid, operation->row->name, NULL);
     return g_steal_pointer(&operation);
@@ -492,6 +519,9 @@ operation_end(Operation *operation)
     }
     if (operation->has_stored && !undo_stored(call, operation->owner, true, &stored)) {
         guest_say(call, "WARN: VM %u: %s", call->vmid, stored->message);
+    }
+    if (operation->may_change_disks) {
+        disk_faults_follow(call, true);
     }
     /* The journal goes first: the next holder of a lock must not take this operation for alive. */
     if (operation == operation->root) {

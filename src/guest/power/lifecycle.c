@@ -7,6 +7,7 @@
 #include "guest/device/hook.h"
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/operation/copies.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/operation/stored.h"
@@ -18,9 +19,8 @@
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
-#include "guest/volume/luns.h"
 #include "storage/activation.h"
-#include "storage/lun_fault.h"
+#include "storage/disk_fault_record.h"
 #include "sys/clock.h"
 
 #define STOP_S 60
@@ -445,7 +445,7 @@ guest_reset(const GuestCall *call, GError **error)
 
     return before != NULL
            && (g_str_equal(before, "running") || g_str_equal(before, "paused")
-               || guest_luns_check(call, error))
+               || disk_faults_check(call, DISK_USE_RUN, error))
            && operation_record(call->vmid, &reset, error) && tell_qemu(call, "system_reset", error)
            && operation_undo(call->vmid, EFFECT_RESET, NULL, error);
 }
@@ -481,7 +481,7 @@ guest_pause(const GuestCall *call, GError **error)
     if (operation == NULL || !tell_qemu(call, "stop", error)) {
         return false;
     }
-    lun_fault_note_pause(call->vmid, false); /* the pause is this caller's now */
+    disk_mark_set(call->vmid, DISK_MARK_PAUSED, NULL); /* the pause is this caller's now */
     return true;
 }
 
@@ -492,11 +492,11 @@ guest_resume(const GuestCall *call, GError **error)
     g_autofree char *status = guest_qmp_status(call->vmid, NULL);
 
     if (g_strcmp0(status, "running") == 0) {
-        lun_fault_note_pause(call->vmid, false);
+        disk_mark_set(call->vmid, DISK_MARK_PAUSED, NULL);
         return true;
     }
     g_autoptr(Operation) operation =
-        guest_luns_check(call, error) && restore_task_remount(call, error)
+        disk_faults_check(call, DISK_USE_RUN, error) && restore_task_remount(call, error)
             ? begin_pause(call, error)
             : NULL;
     if (operation == NULL) {
@@ -511,7 +511,7 @@ guest_resume(const GuestCall *call, GError **error)
         || !tell_qemu(call, "cont", error)) {
         return false;
     }
-    lun_fault_note_pause(call->vmid, false);
+    disk_mark_set(call->vmid, DISK_MARK_PAUSED, NULL);
     return true;
 }
 

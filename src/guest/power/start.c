@@ -16,6 +16,7 @@
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
 #include "guest/device/resources.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/operation/addresses.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/operation/stored.h"
@@ -31,7 +32,6 @@
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/image_locks.h"
-#include "guest/volume/luns.h"
 #include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
 #include "storage/state.h"
@@ -423,8 +423,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     if (*said != '\0') {
         guest_say(call, "%s", said);
     }
-    guest_luns_record(call, section);
-    return nfs_writes_record(call->vmid, error);
+    return nfs_writes_record(call->vmid, error) && disk_faults_check_opened(call, section, error);
 }
 
 bool
@@ -832,7 +831,9 @@ start_inside(Start *start, GError **error)
     }
     g_autoptr(GuestNeeds) needs = needs_of(start);
     if (!guest_hook(call, "pre-start", error) || !check_disks(start, true, error)
-        || !meet_needs(start, needs, error) || !reserve_pci(start, error)) {
+        || !meet_needs(start, needs, error)
+        || !disk_faults_check_start(call, guest_config_main(start->config), error)
+        || !reserve_pci(start, error)) {
         return false;
     }
     if (!(start->state != NULL

@@ -4,7 +4,6 @@
 #include "guest/power/state.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/kill_mark.h"
-#include "guest/volume/luns.h"
 
 /*
  * Suspend to disk. While memory is written the file says `lock: suspending`; `suspended` is
@@ -120,9 +119,7 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
     g_autoptr(Operation) operation = NULL;
     g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_HIBERNATE, &operation, error);
     g_autoptr(StorageSet) set =
-        file != NULL && check(call, file, error) && guest_luns_check(call, error)
-            ? storage_set_read(call->cfs, error)
-            : NULL;
+        file != NULL && check(call, file, error) ? storage_set_read(call->cfs, error) : NULL;
     g_autofree char *volume =
         set != NULL && operation_record_run_state(call->vmid, EFFECT_STREAMED, error)
             ? begin(call, set, file, storage, error)

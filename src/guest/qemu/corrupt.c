@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/property_string.h"
-#include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -129,14 +128,4 @@ corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *
 {
     return !describes_disks(command, arguments) || !corrupt_is_logged(vmid)
            || check_disks(qmp, vmid, error);
-}
-
-bool
-corrupt_check_vm(uint32_t vmid, GError **error)
-{
-    if (!corrupt_is_logged(vmid) || !guest_running(vmid)) {
-        return true;
-    }
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    return qmp != NULL && check_disks(qmp, vmid, error);
 }

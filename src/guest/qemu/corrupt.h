@@ -20,9 +20,5 @@ bool corrupt_find_drive(Qmp *qmp, char **drive, GError **error);
 bool corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
                            GError **error);
 
-/** corrupt_check_vm: fails if the VM runs with a corrupt disk. Call it without a connection to the
- *  monitor. */
-bool corrupt_check_vm(uint32_t vmid, GError **error);
-
 /* The reason of each I/O error of a corrupt disk, except for the one that has found the damage. */
 #define CORRUPT_IO_ERROR "No medium found"

@@ -10,6 +10,7 @@
 #include "guest/core/schema.h"
 #include "guest/qemu/kill_mark.h"
 #include "sys/clock.h"
+#include "storage/disk_fault_record.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -209,17 +210,17 @@ remove_tpm_files(uint32_t vmid)
 void
 guest_remove_run_files(uint32_t vmid)
 {
-    static const char *const kinds[] = { "pid",        "qmp",       "qmp-own",   "qmp-events",
-                                         "qmp-urgent", "qmp-fence", "memory",    "qga",
-                                         "vnc",        "serial0",   "serial1",   "serial2",
-                                         "serial3",    "swtpm",     "swtpm.pid", "efivars",
-                                         "host-cpu",   "channels",  "fdsets",    "luns",
-                                         "lun-fault",  "lun-pause", "lun-user" };
+    static const char *const kinds[] = {
+        "pid",       "qmp",     "qmp-own",  "qmp-events", "qmp-urgent", "qmp-fence", "memory",
+        "qga",       "vnc",     "serial0",  "serial1",    "serial2",    "serial3",   "swtpm",
+        "swtpm.pid", "efivars", "host-cpu", "channels",   "fdsets",
+    };
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);
         unlink(path);
     }
+    disk_fault_record_end_run(vmid);
     remove_tpm_files(vmid);
     confinement_remove(vmid);
     for (int n = 0; n < guest_key_find("virtiofs0", NULL)->count; n++) {

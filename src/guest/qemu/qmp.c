@@ -12,7 +12,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
-#include "storage/lun_fault.h"
+#include "storage/disk_fault_record.h"
 #include "sys/clock.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"
@@ -463,16 +463,18 @@ has_failed_request(Qmp *qmp)
 
 /* A migration that reaches the switchover replaces the status "io-error". */
 static bool
-needs_lun_check(Qmp *qmp)
+needs_disk_check(Qmp *qmp)
 {
-    g_autofree char *status =
-        lun_fault_is_possible(qmp->vmid) ? qmp_status(qmp, QMP_COMMAND_MS, NULL) : NULL;
+    g_autofree char *status = disk_mark_is_set(qmp->vmid, DISK_MARK_UNSTABLE)
+                                  ? qmp_status(qmp, QMP_COMMAND_MS, NULL)
+                                  : NULL;
 
     if (g_strcmp0(status, "finish-migrate") == 0 || g_strcmp0(status, "postmigrate") == 0) {
         return has_failed_request(qmp);
     }
     return g_strcmp0(status, "io-error") == 0
-           || (g_strcmp0(status, "paused") == 0 && !lun_fault_check(qmp->vmid, NULL));
+           || (g_strcmp0(status, "paused") == 0
+               && disk_fault_record_blocks(qmp->vmid, DISK_USE_RUN));
 }
 
 bool
@@ -481,8 +483,8 @@ qmp_let_run(Qmp *qmp, GError **error)
     int64_t deadline_ms = q_clock_mono_ms() + QMP_COMMAND_MS;
     bool again = true;
 
-    if (needs_lun_check(qmp)) {
-        lun_fault_note_pause(qmp->vmid, true);
+    if (needs_disk_check(qmp)) {
+        disk_mark_set(qmp->vmid, DISK_MARK_PAUSED, "");
         return true;
     }
     for (;;) {

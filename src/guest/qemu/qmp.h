@@ -64,8 +64,8 @@ char *guest_qmp_status(uint32_t vmid, GError **error);
 JsonNode *qmp_device_property(Qmp *qmp, const char *id, const char *property, int timeout_ms);
 
 /** qmp_let_run: `cont`, also just after a migration has ended or was cancelled, when QEMU still has
- *  to end it. A VM whose LUNs need a check first stays paused, and guest/node/lun_watch.h resumes
- * it. */
+ *  to end it. A VM whose disks need a check first stays paused, and guest/node/fault_watch.h
+ *  resumes it. */
 bool qmp_let_run(Qmp *qmp, GError **error);
 
 /** qmp_human: a command of the human monitor, where the machine protocol has none.

@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "guest/qemu/corrupt.h"
 #include "guest/qemu/qmp.h"
-#include "storage/lun_fault.h"
+#include "storage/disk_fault_record.h"
 
 enum { INPUT_MAX_BYTES = 4 << 20 };
 
@@ -108,12 +108,12 @@ qmp_fence_stop(QmpFence *fence, bool owes_continue)
 
 /* QEMU would repeat a failed write at once, and nothing here may wait for the target. */
 static bool
-needs_lun_check(const QmpFence *fence)
+needs_disk_check(const QmpFence *fence)
 {
     bool has_failed = fence->state.io_error || g_strcmp0(fence->state.status, "io-error") == 0;
 
-    return (has_failed && lun_fault_is_possible(fence->vmid))
-           || !lun_fault_check(fence->vmid, NULL);
+    return (has_failed && disk_mark_is_set(fence->vmid, DISK_MARK_UNSTABLE))
+           || disk_fault_record_blocks(fence->vmid, DISK_USE_RUN);
 }
 
 void
@@ -126,8 +126,8 @@ qmp_fence_continue(QmpFence *fence, bool cancel_migration)
     if (cancel_migration) {
         send_command(fence, "migrate_cancel", "");
     }
-    if (needs_lun_check(fence)) {
-        lun_fault_note_pause(fence->vmid, true);
+    if (needs_disk_check(fence)) {
+        disk_mark_set(fence->vmid, DISK_MARK_PAUSED, "");
         fence->state.was_paused = true;
     } else {
         send_command(fence, "cont", "");

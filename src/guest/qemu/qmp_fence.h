@@ -27,7 +27,7 @@ void qmp_fence_free(QmpFence *fence);
 void qmp_fence_stop(QmpFence *fence, bool owes_continue);
 
 /** qmp_fence_continue: sends `cont` unless one is under way; call it again if that fails.
- *  A VM whose LUNs need a check first stays paused, and guest/node/lun_watch.h resumes it.
+ *  A VM whose disks need a check first stays paused, and guest/node/fault_watch.h resumes it.
  *  @cancel_migration: an outgoing migration is cancelled first */
 void qmp_fence_continue(QmpFence *fence, bool cancel_migration);
 

@@ -235,33 +235,85 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     config->no_uplink = end_names(fitness.no_uplink);
 }
 
+/* ------------------------------------------------------------------ disk faults */
+
+/* An obstacle that is known already goes first. @start, @migration: (nullable) */
+static void
+add_obstacle(HaConfig *config, const char *node, const char *start, const char *migration)
+{
+    const HaObstacle *known = ha_obstacles_at(config->obstacles, node);
+    g_autofree char *risk = g_strdup(known->risk);
+
+    if (known->start == NULL) {
+        ha_obstacles_add(&config->obstacles, node, start,
+                         migration != NULL ? migration : known->migration, known->warning);
+        ha_obstacles_set_risk(config->obstacles, node, risk);
+    }
+}
+
+static bool
+is_local_disk(const GuestNeeds *needs, const GuestNode *node, const char *drive)
+{
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
+
+    for (guint i = 0; i < disks->len; i++) {
+        if (g_strcmp0(g_array_index(disks, GuestLocalDisk, i).key, drive) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+apply_home_fault(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                 const DiskFault *fault)
+{
+    bool runs = config->run != NULL && g_strcmp0(config->run->node, config->node) == 0;
+    bool stays = (fault->blocks & (runs ? DISK_USE_MIGRATION : DISK_USE_OFFLINE_MIGRATION)) != 0;
+    g_autofree char *why =
+        g_str_equal(fault->kind, DISK_FAULT_CORRUPT)
+            ? g_strdup_printf("QEMU has marked its disk %s as corrupt", fault->drive)
+            : g_strdup(fault->text);
+
+    /* Of a stopped VM, each node has its own verdict: a SAN may show each host other disks. */
+    if (runs && (fault->blocks & DISK_USE_RECOVERY) != 0 && config->corruption == NULL) {
+        config->corruption = g_strdup(why);
+        config->corruption_is_local =
+            needs != NULL && is_local_disk(needs, nodes->pdata[0], fault->drive);
+    }
+    for (guint i = 0; stays && i < nodes->len; i++) {
+        const char *name = ((const GuestNode *)nodes->pdata[i])->name;
+
+        if (!g_str_equal(name, config->node)) {
+            add_obstacle(config, name, NULL, why);
+        }
+    }
+}
+
 void
-ha_fitness_apply_corruption(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
-                            const char *drive)
+ha_fitness_apply_faults(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                        const GPtrArray *faults)
 {
     g_clear_pointer(&config->corruption, g_free);
     config->corruption_is_local = false;
-    if (drive == NULL) {
-        return;
-    }
-    config->corruption = g_strdup_printf("QEMU has marked its disk %s as corrupt", drive);
-    if (needs == NULL) {
-        return;
-    }
-    g_autoptr(GArray) disks = guest_needs_local_disks(needs, nodes->pdata[0]);
-    for (guint i = 0; i < disks->len; i++) {
-        config->corruption_is_local |=
-            g_str_equal(g_array_index(disks, GuestLocalDisk, i).key, drive);
-    }
     for (guint i = 0; i < nodes->len; i++) {
-        const char *name = ((const GuestNode *)nodes->pdata[i])->name;
-        const HaObstacle *known = ha_obstacles_at(config->obstacles, name);
+        const char *node = ((const GuestNode *)nodes->pdata[i])->name;
+        const GPtrArray *of_node = faults->pdata[i];
 
-        if (!g_str_equal(name, config->node) && known->start == NULL) {
-            g_autofree char *risk = g_strdup(known->risk);
+        for (guint k = 0; k < of_node->len; k++) {
+            const DiskFault *fault = of_node->pdata[k];
+            bool is_home = g_str_equal(node, config->node);
 
-            ha_obstacles_add(&config->obstacles, name, NULL, config->corruption, known->warning);
-            ha_obstacles_set_risk(config->obstacles, name, risk);
+            if (fault->vmid != ha_sid_vmid(config->sid)) {
+                continue;
+            }
+            /* A3: the node stays fit, so its LRM waits and spends no attempt. */
+            if ((fault->blocks & DISK_USE_START) != 0) {
+                add_obstacle(config, node, fault->text, is_home ? NULL : fault->text);
+            }
+            if (is_home) {
+                apply_home_fault(config, needs, nodes, fault);
+            }
         }
     }
 }

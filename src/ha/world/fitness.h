@@ -2,6 +2,7 @@
 #include "needs/needs.h"
 #include "ha/core/model/disks.h"
 #include "replication/core/sync.h"
+#include "storage/core/disk_fault.h"
 
 /**
  * ha_fitness_apply:
@@ -15,10 +16,11 @@
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);
 
-/** ha_fitness_apply_corruption: after that: fills corruption, which prevents each migration.
- *  @needs: (nullable): for a VM without HA. @drive: (nullable): that QEMU has marked as corrupt */
-void ha_fitness_apply_corruption(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
-                                 const char *drive);
+/** ha_fitness_apply_faults: after that: adds the obstacles that follow from disk faults, and fills
+ *  corruption for one that blocks a recovery.
+ *  @needs: (nullable): for a VM without HA. @faults: for each of @nodes, an array of DiskFault */
+void ha_fitness_apply_faults(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                             const GPtrArray *faults);
 
 /* What the cluster filesystem has on the replication of one VM. */
 typedef struct {

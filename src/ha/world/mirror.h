@@ -61,7 +61,7 @@ bool ha_is_guest_path(const char *path);             /* nodes/NODE/qemu-server/V
 #define HA_COPIES_KEY "replica"
 
 /** ha_mirror_figures: status key @key of @node, as quorate-schedd told it; of "storage" only the
- * ids of those that are lost, blanks between; of "halted" only its member "corrupt"; %NULL: none */
+ * ids of those that are lost, blanks between; of "halted" only its disk faults; %NULL: none */
 const char *ha_mirror_figures(const HaMirror *mirror, const char *node, const char *key);
 JsonArray *ha_mirror_records(const HaMirror *mirror);
 GPtrArray *ha_mirror_lease_names(const HaMirror *mirror); /* (transfer container) sorted */

@@ -5,6 +5,7 @@
 #include "ha/world/mirror_priv.h"
 #include "needs/node.h"
 #include "rpc/frame.h"
+#include "storage/core/disk_fault.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
 #include "sys/clock.h"
@@ -193,16 +194,16 @@ take_members(HaMirror *mirror, JsonObject *ok)
     }
 }
 
-/* (transfer full) (nullable): the member "corrupt" of @text, unless that is empty */
+/* (transfer full) (nullable): a status with only the disk faults of @text, if it has any */
 static char *
-corrupt_disks_text(const char *text)
+disk_faults_text(const char *text)
 {
     g_autoptr(JsonObject) halted = q_json_parse_object(text, -1, NULL);
-    JsonObject *drives = q_json_object(halted, "corrupt");
+    g_autoptr(GPtrArray) faults = disk_faults_parse(halted);
+    g_autoptr(JsonObject) part = json_object_new();
 
-    return drives != NULL && json_object_get_size(drives) > 0
-               ? q_json_object_text(drives, Q_JSON_COMPACT)
-               : NULL;
+    disk_faults_publish(faults, part);
+    return faults->len > 0 ? q_json_object_text(part, Q_JSON_COMPACT) : NULL;
 }
 
 static void
@@ -216,7 +217,7 @@ take_figures(HaMirror *mirror, const char *name, JsonObject *ok)
         part = storage_states_lost(text, q_clock_wall_s());
         text = part;
     } else if (text != NULL && g_str_has_suffix(name, " " GUEST_HALTED_KEY)) {
-        part = corrupt_disks_text(text);
+        part = disk_faults_text(text);
         text = part;
     }
     if (text == NULL) {

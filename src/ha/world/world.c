@@ -636,25 +636,21 @@ add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirro
     assume_shutdown_if_damaged(config, replication.history);
 }
 
-/* (transfer full): VMID -> drive, of the VMs that run on an online node with a corrupt disk */
-static GHashTable *
-corrupt_drives(const HaWorld *world, const HaMirror *mirror, const GPtrArray *names)
+/* (transfer full) (element-type GPtrArray): the disk faults that each of @names has published */
+static GPtrArray *
+disk_faults_by_node(const HaWorld *world, const HaMirror *mirror, const GPtrArray *names)
 {
-    GHashTable *drives = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    GPtrArray *by_node = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
 
     for (guint i = 0; i < names->len; i++) {
         const char *text = ha_mirror_figures(mirror, names->pdata[i], GUEST_HALTED_KEY);
-        g_autoptr(JsonObject) own = text != NULL && ha_world_online(world, names->pdata[i])
-                                        ? q_json_parse_object(text, -1, NULL)
-                                        : NULL;
-        g_autoptr(GList) vmids = own != NULL ? json_object_get_members(own) : NULL;
+        g_autoptr(JsonObject) status = text != NULL && ha_world_online(world, names->pdata[i])
+                                           ? q_json_parse_object(text, -1, NULL)
+                                           : NULL;
 
-        for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-            g_hash_table_insert(drives, GUINT_TO_POINTER(g_ascii_strtoull(vmid->data, NULL, 10)),
-                                g_strdup(q_json_string(own, vmid->data, NULL)));
-        }
+        g_ptr_array_add(by_node, disk_faults_parse(status));
     }
-    return drives;
+    return by_node;
 }
 
 static void
@@ -666,7 +662,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
     g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
     g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func((GDestroyNotify)guest_node_free);
     g_autoptr(GPtrArray) reports = NULL; /* parsed on first use */
-    g_autoptr(GHashTable) corrupt = corrupt_drives(world, mirror, names);
+    g_autoptr(GPtrArray) faults = disk_faults_by_node(world, mirror, names);
     bool any_gone = false;
     GHashTableIter iter;
     gpointer value;
@@ -686,10 +682,8 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         if (config->node == NULL || strcmp(config->type, "vm") != 0) {
             continue;
         }
-        const char *drive =
-            g_hash_table_lookup(corrupt, GUINT_TO_POINTER(ha_sid_vmid(config->sid)));
         if (config->unmanaged) {
-            ha_fitness_apply_corruption(config, NULL, nodes, drive);
+            ha_fitness_apply_faults(config, NULL, nodes, faults);
             add_replication(config, NULL, mirror, nodes);
             continue;
         }
@@ -699,7 +693,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         if (file != NULL) {
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
                              any_gone && config->leaves_lost_storage);
-            ha_fitness_apply_corruption(config, guest_facts(file, path)->needs, nodes, drive);
+            ha_fitness_apply_faults(config, guest_facts(file, path)->needs, nodes, faults);
             add_replication(config, guest_facts(file, path)->needs, mirror, nodes);
         }
         if (config->copies != NULL && config->disks.replicated) {

@@ -175,6 +175,7 @@ static const struct {
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
     { "GET /nodes/{node}/replication", "all", "ours: the jobs of the whole cluster" },
     { "GET /cluster/preflight", NULL, "ours: the consequences of an action" },
+    { "PUT /nodes/{node}/qemu/{vmid}/accept_disk", NULL, "ours: starting on a replaced disk" },
     { "GET /cluster/copies", NULL, "ours: all copies of a VM's disks" },
     { "POST /nodes/{node}/discard-diverged", NULL, "ours: deleting diverged data" },
     { "POST /nodes/{node}/export-diverged", NULL, "ours: saving diverged data" },

@@ -1,0 +1,34 @@
+#include "guest/fault/table.h"
+#include "guest/qemu/corrupt.h"
+
+#define START DISK_USE_START
+#define RUN DISK_USE_RUN
+#define COPY DISK_USE_COPY
+#define MIGRATION DISK_USE_MIGRATION
+#define OFFLINE_MIGRATION DISK_USE_OFFLINE_MIGRATION
+#define BACKUP DISK_USE_BACKUP
+#define REPLICATION DISK_USE_REPLICATION
+#define RECOVERY DISK_USE_RECOVERY
+
+#define CHECK_BOTH_DISKS                                                                           \
+    "Do as the message says. If the VM was running, it may have used the other disk meanwhile, "   \
+    "so check both disks."
+
+/* The rows run in this order, and the first refusal is reported. */
+/* clang-format off */
+const DiskFaultRow disk_fault_rows[] = {
+    { DISK_FAULT_CORRUPT, corrupt_image_detect, COPY | MIGRATION | BACKUP | RECOVERY,
+      "Stop the VM, or detach that disk.",
+      .is_polled = corrupt_is_logged },
+
+    { "lun-device", lun_device_detect, RUN | COPY | MIGRATION | BACKUP,
+      CHECK_BOTH_DISKS,
+      .field = "lun-fault", .is_polled = lun_is_used },
+
+    { "lun", lun_detect, START | RUN | COPY | MIGRATION | BACKUP | RECOVERY,
+      CHECK_BOTH_DISKS,
+      .field = "lun-fault", .is_polled = lun_is_used, .follow = lun_follow },
+
+    { 0 },
+};
+/* clang-format on */
