@@ -8,6 +8,7 @@
 #include "cfs/client/clocks.h"
 #include "cluster/host_address.h"
 #include "cluster/tunnel_bypass.h"
+#include "http/allocation.h"
 #include "http/answer.h"
 #include "http/apid.h"
 #include "http/certificate.h"
@@ -344,7 +345,13 @@ open_with(const GString *request, const char *own_node, const char *node,
         connection != NULL ? start_tls(connection, own_node, node, G_CALLBACK(accept_custom), error)
                            : NULL;
 
-    return tls != NULL && say(tls, request, node, error) ? g_steal_pointer(&tls) : NULL;
+    if (tls == NULL || !say(tls, request, node, error)) {
+        return NULL;
+    }
+    if (http_request_allocates(request->str)) { /* TCP's keepalive still finds a dead node */
+        g_socket_set_timeout(socket_of(tls), HTTP_ALLOCATION_SILENCE_S);
+    }
+    return g_steal_pointer(&tls);
 }
 
 /* A connection for one call. @given: (nullable): the only address to be used */

@@ -1,5 +1,6 @@
 #include "http/upstream.h"
 #include <gio/gunixsocketaddress.h>
+#include "http/allocation.h"
 #include "http/kept.h"
 #include "sys/loop.h"
 
@@ -226,7 +227,10 @@ on_connect(gpointer data)
         exchange->stream = connect_new(exchange->upstream, &error);
     }
     if (exchange->stream != NULL) {
-        exchange->timer = g_timeout_add_seconds(SILENCE_S, on_silence, exchange);
+        bool allocates = http_request_allocates(exchange->request->str);
+
+        exchange->timer = g_timeout_add_seconds(allocates ? HTTP_ALLOCATION_SILENCE_S : SILENCE_S,
+                                                on_silence, exchange);
         on_writable(NULL, exchange);
     } else if (++exchange->tries < CONNECT_TRIES) {
         exchange->timer = g_timeout_add(CONNECT_AGAIN_MS, on_connect, exchange);

@@ -1,12 +1,16 @@
+#include "storage/lvm.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "base/property_string.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
 #include "storage/lock.h"
 #include "storage/lvm_mapping.h"
 #include "storage/plugin.h"
+#include "storage/zero.h"
+#include "sys/log.h"
 #include "sys/process.h"
 
 /*
@@ -247,34 +251,99 @@ choose(const QSection *section, uint32_t vmid, const char *wanted, GError **erro
                : NULL;
 }
 
+static bool
+check_format(const char *format, GError **error)
+{
+    return strcmp(format, "raw") == 0
+           || q_set_error(error, Q_ERROR_INVALID, "unsupported format '%s'", format);
+}
+
+bool
+lvm_check_new(const QSection *section, uint32_t vmid, const char *wanted, const char *format,
+              GError **error)
+{
+    if (!check_format(format, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) used = used_names(section, error);
+    g_autofree char *name = used != NULL ? block_name_choose(used, vmid, wanted, error) : NULL;
+    return name != NULL && block_name_check_raw(q_section_type(section), name, error);
+}
+
+char *
+lvm_reserve_on(const QSection *section, uint32_t vmid, const char *wanted, uint64_t size_bytes,
+               const char *const *extents, GError **error)
+{
+    g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
+    g_autofree char *tag = g_strdup_printf("pve-vm-%u", vmid);
+    g_autofree char *name = choose(section, vmid, wanted, error);
+    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
+
+    if (name == NULL) {
+        return NULL;
+    }
+    g_strv_builder_add_many(words, "lvcreate", "-aly", "-Wy", "--yes", "--size", size, "--name",
+                            name, "--addtag", tag, "--setautoactivation", "n",
+                            q_section_get(section, "vgname", ""), NULL);
+    if (extents != NULL) {
+        g_strv_builder_addv(words, (const char **)extents);
+    }
+    g_auto(GStrv) argv = g_strv_builder_end(words);
+    return storage_command_argv((const char *const *)argv, NULL, error) ? g_steal_pointer(&name)
+                                                                        : NULL;
+}
+
+/* The volume holds old data, so it is only for the target of a copy: see lvm_space.h. */
 static char *
 lvm_reserve(const QSection *section, uint32_t vmid, const char *wanted, const char *format,
             uint64_t size_bytes, GError **error)
 {
-    g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
-    g_autofree char *tag = g_strdup_printf("pve-vm-%u", vmid);
-    g_autofree char *pool = lv(section, q_section_get(section, "thinpool", ""));
-    const char *group = q_section_get(section, "vgname", "");
+    return check_format(format, error)
+               ? lvm_reserve_on(section, vmid, wanted, size_bytes, NULL, error)
+               : NULL;
+}
 
-    if (strcmp(format, "raw") != 0) {
-        q_set_error(error, Q_ERROR_INVALID, "unsupported format '%s'", format);
+/* Without zeroing, a write to a part of a new chunk shows a deleted disk's data in the rest. */
+static bool
+make_pool_zero(const QSection *section, GError **error)
+{
+    g_autofree char *pool = lv(section, q_section_get(section, "thinpool", ""));
+    g_autoptr(JsonArray) rows = storage_lvm_report("lvs", "lv", "zero", pool, error);
+
+    if (rows == NULL) {
+        return false;
+    }
+    if (json_array_get_length(rows) > 0
+        && q_is_word_of("zero 1",
+                        q_json_string(json_array_get_object_element(rows, 0), "zero", "no"))) {
+        return true;
+    }
+    q_notice("enabling zeroing in thin pool %s, so that no VM reads the data of deleted disks",
+             pool);
+    return storage_command(NULL, error, "lvchange", "--zero", "y", pool, NULL)
+           || q_prefix_error(error, "cannot enable zeroing in thin pool %s: ", pool);
+}
+
+static char *
+thin_reserve(const QSection *section, uint32_t vmid, const char *wanted, const char *format,
+             uint64_t size_bytes, GError **error)
+{
+    g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
+    g_autofree char *pool = lv(section, q_section_get(section, "thinpool", ""));
+
+    if (!check_format(format, error)) {
         return NULL;
     }
     g_autofree char *name = choose(section, vmid, wanted, error);
-    if (name == NULL) {
+    if (name == NULL || !make_pool_zero(section, error)
+        || !storage_command(NULL, error, "lvcreate", "-aly", "-V", size, "--name", name,
+                            "--thinpool", pool, NULL)) {
         return NULL;
     }
-    bool ok = is_thin(section) ? storage_command(NULL, error, "lvcreate", "-aly", "-V", size,
-                                                 "--name", name, "--thinpool", pool, NULL)
-                               : storage_command(NULL, error, "lvcreate", "-aly", "-Wy", "--yes",
-                                                 "--size", size, "--name", name, "--addtag", tag,
-                                                 "--setautoactivation", "n", group, NULL);
     /* lvcreate refuses that for thin ones. A pool is one node's: active early, they do no harm. */
-    if (ok && is_thin(section)) {
-        g_autofree char *volume = lv(section, name);
-        storage_command(NULL, NULL, "lvchange", "--setautoactivation", "n", volume, NULL);
-    }
-    return ok ? g_steal_pointer(&name) : NULL;
+    g_autofree char *volume = lv(section, name);
+    storage_command(NULL, NULL, "lvchange", "--setautoactivation", "n", volume, NULL);
+    return g_steal_pointer(&name);
 }
 
 static bool
@@ -325,21 +394,26 @@ lvm_free(const QSection *section, const char *name, GError **error)
 }
 
 static bool
-lvm_resize(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
+thin_resize(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
     g_autofree char *volume = lv(section, name);
 
-    return storage_command(NULL, error, "lvextend", "-L", size, volume, NULL);
+    return make_pool_zero(section, error)
+           && storage_command(NULL, error, "lvextend", "-L", size, volume, NULL);
 }
 
+/* A thin volume keeps its chunks beyond its end, and shows them again when it grows. */
 static bool
 lvm_shrink(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
     g_autofree char *volume = lv(section, name);
+    g_autofree char *path = g_strconcat("/dev/", volume, NULL);
 
-    return storage_command(NULL, error, "lvreduce", "-f", "-L", size, volume, NULL);
+    return lvm_open(section, name, error)
+           && storage_zero_thin_device(path, (size_bytes + 4095) / 4096 * 4096, error)
+           && storage_command(NULL, error, "lvreduce", "-f", "-L", size, volume, NULL);
 }
 
 static char *
@@ -433,7 +507,7 @@ lvm_clone(const QSection *section, const char *name, const char *snapshot, uint3
     g_autofree char *volume = lv(section, source);
     g_autofree char *made = choose(section, vmid, NULL, error);
 
-    return made != NULL
+    return made != NULL && make_pool_zero(section, error)
                    && storage_command(NULL, error, "lvcreate", "-n", made, "-prw", "-kn", "-s",
                                       volume, NULL)
                ? g_steal_pointer(&made)
@@ -514,8 +588,7 @@ const StoragePlugin storage_lvm = {
     .reserve = lvm_reserve,
     .wipe = lvm_wipe,
     .free = lvm_free,
-    .resize = lvm_resize,
-    .rename = lvm_rename,
+    .rename = lvm_rename, /* lvm_space_grow() resizes */
 };
 
 const StoragePlugin storage_lvmthin = {
@@ -528,9 +601,9 @@ const StoragePlugin storage_lvmthin = {
     .names = lvm_names,
     .open = lvm_open,
     .used_names = used_names,
-    .reserve = lvm_reserve,
+    .reserve = thin_reserve,
     .free = lvm_free,
-    .resize = lvm_resize,
+    .resize = thin_resize,
     .rename = lvm_rename,
     .snapshots = lvm_snapshots,
     .snapshot = lvm_snapshot,

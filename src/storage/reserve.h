@@ -11,10 +11,18 @@
  *  After a failure it is not created. */
 typedef bool (*StorageRecord)(const char *volid, gpointer data, GError **error);
 
+/* What a new volume holds. */
+typedef enum : uint8_t {
+    STORAGE_FILL_ZEROS,
+    /* Anything, unless the storage has STORAGE_CAN_SPARSE: the caller writes all of its size, and
+     * has recorded that the volume is to be deleted otherwise. */
+    STORAGE_FILL_BY_COPY,
+} StorageFill;
+
 /* As storage_alloc() and storage_clone(). A linked clone's @record gets "STORAGE:NAME". */
 char *storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
                              const char *name, const char *format, uint64_t size_bytes,
-                             StorageRecord record, gpointer data, GError **error);
+                             StorageFill fill, StorageRecord record, gpointer data, GError **error);
 char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
                              const char *snapshot, uint32_t vmid, StorageRecord record,
                              gpointer data, GError **error);

@@ -8,6 +8,7 @@
 #include "storage/deadline.h"
 #include "storage/handle.h"
 #include "storage/lock.h"
+#include "storage/lvm_space.h"
 #include "storage/move_note.h"
 #include "storage/open_volume.h"
 #include "storage/plugin.h"
@@ -602,8 +603,8 @@ check_room(Storage *storage, const char *name, const char *format, uint64_t size
 
 static char *
 allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
-         const char *format, uint64_t size_bytes, StorageRecord record, gpointer data,
-         GError **error)
+         const char *format, uint64_t size_bytes, StorageFill fill, StorageRecord record,
+         gpointer data, GError **error)
 {
     Storage *storage = storage_get(set, id, error);
     g_autofree char *reserved = NULL;
@@ -616,9 +617,18 @@ allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const c
     if (!storage_check_makes_images(set, id, error)) {
         return NULL;
     }
+    lvm_space_sweep(storage, cfs);
     if (!check_room(storage, name, wanted, size_bytes, error)) {
+        lvm_space_explain_full(storage, error);
         blame_storage(error, id);
         return NULL;
+    }
+    g_autoptr(LvmSpace) space = NULL;
+    if (lvm_space_is_needed(storage) && fill == STORAGE_FILL_ZEROS) {
+        space = lvm_space_new(storage, cfs, vmid, name, wanted, size_bytes, error);
+        if (space == NULL) {
+            return NULL;
+        }
     }
     {
         g_autoptr(StorageLock) lock =
@@ -627,8 +637,9 @@ allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const c
 
         if (lock != NULL
             && storage_choose_name(set, storage, cfs, vmid, wanted, &chosen, record, data, error)) {
-            reserved =
-                storage->plugin->reserve(storage->section, vmid, chosen, wanted, size_bytes, error);
+            reserved = space != NULL ? lvm_space_reserve(space, vmid, chosen, error)
+                                     : storage->plugin->reserve(storage->section, vmid, chosen,
+                                                                wanted, size_bytes, error);
         }
     }
     if (reserved == NULL) {
@@ -639,7 +650,9 @@ allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const c
     /* Callers write to a new volume at once: its device must be there. */
     if ((plugin->make != NULL
          && !plugin->make(storage->section, reserved, wanted, size_bytes, error))
-        || (plugin->open != NULL && !plugin->open(storage->section, reserved, error))) {
+        || (plugin->open != NULL && !plugin->open(storage->section, reserved, error))
+        || (lvm_space_is_needed(storage) && space == NULL
+            && !lvm_space_zero_tail(storage, reserved, size_bytes, error))) {
         g_autoptr(StorageLock) lock =
             storage_lock(cfs, storage->section, STORAGE_LOCK_WAIT_MS, NULL);
 
@@ -656,29 +669,32 @@ char *
 storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
               const char *format, uint64_t size_bytes, GError **error)
 {
-    return storage_alloc_recorded(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
+    return storage_alloc_recorded(set, cfs, id, vmid, name, format, size_bytes, STORAGE_FILL_ZEROS,
+                                  NULL, NULL, error);
 }
 
 char *
 storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                       const char *name, const char *format, uint64_t size_bytes,
+                       const char *name, const char *format, uint64_t size_bytes, StorageFill fill,
                        StorageRecord record, gpointer data, GError **error)
 {
     Storage *storage = storage_get(set, id, NULL);
 
+    g_assert(fill == STORAGE_FILL_ZEROS || record != NULL);
     if (storage != NULL && name != NULL && g_str_has_prefix(name, "base-")
         && storage_type_of(storage->section)->layout != STORAGE_LAYOUT_FILES) {
         q_set_error(error, Q_ERROR_INVALID, "illegal name '%s' - should be 'vm-%u-*'", name, vmid);
         return NULL;
     }
-    return allocate(set, cfs, id, vmid, name, format, size_bytes, record, data, error);
+    return allocate(set, cfs, id, vmid, name, format, size_bytes, fill, record, data, error);
 }
 
 char *
 storage_alloc_replica(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
                       const char *name, const char *format, uint64_t size_bytes, GError **error)
 {
-    return allocate(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
+    return allocate(set, cfs, id, vmid, name, format, size_bytes, STORAGE_FILL_ZEROS, NULL, NULL,
+                    error);
 }
 
 static bool

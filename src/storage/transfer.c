@@ -326,7 +326,7 @@ reserve(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size_bytes,
 }
 
 static bool
-receive_image(const StorageHandle *image, const char *format, bool zeroed, uint64_t length, int fd,
+receive_image(const StorageHandle *image, const char *format, uint64_t length, int fd,
               GError **error)
 {
     const char *path = storage_handle_address(image);
@@ -337,7 +337,7 @@ receive_image(const StorageHandle *image, const char *format, bool zeroed, uint6
     if (to < 0) {
         return direct && q_set_error_errno(error, errno, "'%s'", path);
     }
-    bool ok = pour(fd, to, length, zeroed || !direct, error);
+    bool ok = pour(fd, to, length, true, error);
     if (ok && !direct && ftruncate(to, length) != 0) { /* zeroes at the end were left out */
         ok = q_set_error_errno(error, errno, "'%s'", spool);
     }
@@ -348,7 +348,7 @@ receive_image(const StorageHandle *image, const char *format, bool zeroed, uint6
     if (!direct) {
         g_autoptr(StorageHandle) copy = storage_handle_open(NULL, spool, "raw", NULL);
 
-        ok = ok && convert("raw", copy, format, image, true, zeroed, error);
+        ok = ok && convert("raw", copy, format, image, true, true, error);
         unlink(spool);
     }
     return ok;
@@ -458,8 +458,7 @@ receive_into(StorageSet *set, const char *made, const char *given, uint64_t leng
     if (strcmp(given, "raw") != 0) {
         return receive_file(path, given, length, fd, error);
     }
-    bool zeroed = storage_can(set, made, STORAGE_CAN_SPARSE, NULL);
-    return receive_image(handle, format, zeroed, length, fd, error) && check_end(fd, error);
+    return receive_image(handle, format, length, fd, error) && check_end(fd, error);
 }
 
 static char *

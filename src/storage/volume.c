@@ -8,6 +8,7 @@
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
 #include "storage/lock.h"
+#include "storage/lvm_space.h"
 #include "storage/plugin.h"
 #include "storage/reserve.h"
 #include "sys/process.h"
@@ -344,8 +345,8 @@ storage_restore(StorageSet *set, const char *volid, const char *name, GError **e
 /* ------------------------------------------------------------------ size, owner, clones */
 
 bool
-storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, uint64_t to_bytes,
-                     GError **error)
+storage_check_growth(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t from_bytes,
+                     uint64_t to_bytes, GError **error)
 {
     g_auto(Volume) volume = { 0 };
     StorageStatus status;
@@ -353,6 +354,7 @@ storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, ui
     if (!open_for(set, volid, STORAGE_CAN_RESIZE, NULL, "resized", &volume, error)) {
         return false;
     }
+    lvm_space_sweep(volume.storage, cfs);
     storage_status(volume.storage, &status);
     g_autofree char *why = status.why;
     uint64_t room = volume_can(&volume, STORAGE_CAN_SPARSE, NULL) ? status.total_bytes
@@ -364,10 +366,14 @@ storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, ui
                     why != NULL ? why : "is not usable");
         return q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
     }
-    return to_bytes <= room
-           || q_set_error(error, Q_ERROR_FULL,
-                          "storage '%s' has space for %s: a disk of %s could never be filled",
-                          storage_id(volume.storage), there, wanted);
+    if (to_bytes <= room) {
+        return true;
+    }
+    q_set_error(error, Q_ERROR_FULL,
+                "storage '%s' has space for %s: a disk of %s could never be filled",
+                storage_id(volume.storage), there, wanted);
+    lvm_space_explain_full(volume.storage, error);
+    return false;
 }
 
 bool
@@ -387,6 +393,10 @@ storage_resize(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size
         g_autofree char *now = q_size_text(stat->size_bytes);
         return q_set_error(error, Q_ERROR_INVALID,
                            "shrinking disks is not supported: '%s' already has %s", volid, now);
+    }
+    if (lvm_space_is_needed(volume.storage)) {
+        return lvm_space_grow(volume.storage, cfs, volume.name, stat->size_bytes, size_bytes, error)
+               || q_prefix_error(error, "resizing '%s': ", volid);
     }
     /* Nothing else keeps two nodes from changing the metadata of a shared volume group at once. */
     g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);

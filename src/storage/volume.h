@@ -48,10 +48,11 @@ bool storage_restore(StorageSet *set, const char *volid, const char *name, GErro
 
 /** storage_check_growth: Errors: Q_ERROR_FULL: it could never be filled. Disks do not shrink again,
  *  so that a slip of the finger stays. */
-bool storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes,
+bool storage_check_growth(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t from_bytes,
                           uint64_t to_bytes, GError **error);
 
-/** storage_resize: grows only. A running QEMU is told by the caller afterwards (block_resize). */
+/** storage_resize: grows only, and the new part reads as zero; on thick LVM that can take hours. A
+ *  running QEMU is told by the caller afterwards (block_resize). */
 bool storage_resize(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size_bytes,
                     GError **error);
 

@@ -10,7 +10,8 @@ static const char tool[] = "#!/bin/sh\n"
                            "name=${0##*/}\n"
                            "echo \"$name $*\" >> \"$GOLDEN_LOG\"\n"
                            "for answer in \"$GOLDEN_ANSWERS.$name.$1\" "
-                           "\"$GOLDEN_ANSWERS.$name.$5\" \"$GOLDEN_ANSWERS.$name\"; do\n"
+                           "\"$GOLDEN_ANSWERS.$name.$5\" \"$GOLDEN_ANSWERS.$name.${7%%,*}\" "
+                           "\"$GOLDEN_ANSWERS.$name\"; do\n"
                            "    [ ! -e \"$answer\" ] || { cat \"$answer\"; exit; }\n"
                            "done\n";
 
@@ -19,6 +20,25 @@ static const char *const tools[] = { "vgs",      "lvs",      "lvcreate",   "lvre
                                      "rbd",      "rados",    "qemu-img" };
 
 static char *folder, *log_path;
+
+/* The linker puts these in the place of the real functions: no device exists here. */
+bool __wrap_storage_zero_device(const char *path, uint64_t offset_bytes, GError **error);
+char *__wrap_q_node_name(void);
+
+bool
+__wrap_storage_zero_device(const char *path, uint64_t offset_bytes, GError **error)
+{
+    FILE *log = fopen(log_path, "ae");
+
+    fprintf(log, "(zero %s from %" G_GUINT64_FORMAT ")\n", path, offset_bytes);
+    return fclose(log) == 0;
+}
+
+char *
+__wrap_q_node_name(void)
+{
+    return g_strdup("node1");
+}
 
 static void
 make_tools(void)
@@ -88,7 +108,8 @@ live(const char *config)
     STEP_TEXT("path", storage_path(set, disk, NULL, NULL, NULL, &error));
     STEP_TEXT("alloc 1 GiB", storage_alloc(set, NULL, "it", 100, NULL, NULL, 1 << 30, &error));
     STEP("open", storage_open(set, disk, &error));
-    STEP("growth to 1 PiB", storage_check_growth(set, disk, 1 << 30, (uint64_t)1 << 50, &error));
+    STEP("growth to 1 PiB",
+         storage_check_growth(set, NULL, disk, 1 << 30, (uint64_t)1 << 50, &error));
     STEP("resize to 8 GiB", storage_resize(set, NULL, disk, (uint64_t)8 << 30, &error));
     STEP("snapshot", storage_snapshot(set, disk, "new", &error));
     STEP("rollback to an older one", storage_check_rollback(set, disk, "older", &error));

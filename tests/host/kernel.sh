@@ -22,6 +22,12 @@ boots() { # VMID BOOT
 counter_create node1 200 thick && boots 200 1;                        ok "lvm: a guest boots from it"
 does 'qm resize 200 virtio0 +1M; qm resize 200 virtio0 +1M; qm resize 200 virtio0 16M'; ok "lvm: its disk grows, also by less than an extent"
 is "$(node 'pvesm list thick')" "*thick:vm-200-disk-0*16777216*200*" "lvm: and is listed so"
+does 'lvcreate -L 64M -n old vg; yes | head -c 64M > /dev/vg/old; sync; lvremove -f vg/old
+    pvesm alloc thick 200 vm-200-new 5M; qm resize 200 virtio0 32M
+    cmp -n 8M /dev/zero /dev/vg/vm-200-new; cmp -n 16M -i 0:16M /dev/zero /dev/vg/vm-200-disk-0; pvesm free thick:vm-200-new'
+ok "lvm: new space reads as zero"
+does 'lvchange --zero n vg/data; pvesm alloc thin 200 vm-200-new 4M; lvs -o zero --noheadings vg/data | grep zero; pvesm free thin:vm-200-new'
+ok "lvmthin: the pool is made to zero"
 is "$(node 'qm snapshot 200 one')" "*can have no snapshots*" "lvm: it has no snapshots"
 does 'qm disk move 200 virtio0 thin --delete 1; qm stop 200; cmp -n 512 /srv/counter.raw /dev/vg/vm-200-disk-?'
 ok "lvm: it moves to the pool while it runs"

@@ -165,8 +165,8 @@ copy_image(Cloning *cloning, const GuestImage *image, GError **error)
     const char *storage = clone->storage != NULL ? clone->storage : here;
     g_autofree char *format = target_format(cloning, storage, image->volume);
     uint64_t bytes = guest_image_size(&copy, image->key, image->volume, error);
-    g_autofree char *volume = bytes > 0 ? operation_alloc(&cloning->own, cloning->set, storage,
-                                                          NULL, format, bytes, error)
+    g_autofree char *volume = bytes > 0 ? operation_alloc_target(&cloning->own, cloning->set,
+                                                                 storage, format, bytes, error)
                                         : NULL;
 
     if (volume == NULL) {

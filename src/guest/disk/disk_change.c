@@ -12,6 +12,7 @@
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
+#include "storage/reserve.h"
 #include "storage/core/volume_id.h"
 #include "storage/move_note.h"
 #include "storage/reserve.h"
@@ -167,7 +168,7 @@ grow(Disk *disk, uint64_t bytes, GError **error)
 {
     bool by_qemu = is_in_qemu(disk) && storage_resize_by_qemu(disk->set, disk->volume);
 
-    return (by_qemu || storage_resize(disk->set, disk->call->cfs, disk->volume, bytes, error))
+    return (by_qemu || operation_resize(disk->call, disk->set, disk->volume, bytes, error))
            && (!is_in_qemu(disk)
                || (operation_step(disk->call->vmid, "block_resize", error)
                    && resize_in_qemu(disk, bytes, error)));
@@ -200,7 +201,8 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     if (present == 0 || !wanted_size(size, present, &bytes, error)) {
         return false;
     }
-    if (bytes > present && !storage_check_growth(disk.set, disk.volume, present, bytes, error)) {
+    if (bytes > present
+        && !storage_check_growth(disk.set, call->cfs, disk.volume, present, bytes, error)) {
         return false;
     }
     if (bytes > present
@@ -415,7 +417,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
     GuestCopy copy = copy_of(&disk, move->kib_s);
     uint64_t bytes = guest_image_size(&copy, move->key, disk.volume, error);
     g_autofree char *volume =
-        bytes > 0 ? operation_alloc(call, disk.set, storage, NULL, format, bytes, error) : NULL;
+        bytes > 0 ? operation_alloc_target(call, disk.set, storage, format, bytes, error) : NULL;
     if (volume == NULL) {
         return false;
     }
@@ -656,8 +658,25 @@ guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, cons
                && guest_file_write(call->cfs, file, error));
 }
 
+/* The target of an unfinished copy can still hold the data of a deleted disk. */
+static bool
+is_unfinished(StorageSet *set, const GPtrArray *journal, const char *volid)
+{
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
+
+    for (guint i = 0; i < journal->len; i++) {
+        const Effect *effect = journal->pdata[i];
+
+        if (effect->kind == EFFECT_VOLUME_CREATED
+            && storage_effect_matches(resolver, effect_reserves, effect, volid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
-add_forgotten(const GuestCall *call, StorageSet *set, GuestConfig *config)
+add_forgotten(const GuestCall *call, StorageSet *set, const GPtrArray *journal, GuestConfig *config)
 {
     g_autoptr(GPtrArray) ids = storage_set_ids(set);
 
@@ -671,7 +690,8 @@ add_forgotten(const GuestCall *call, StorageSet *set, GuestConfig *config)
             const char *volid = ((StorageVolume *)volumes->pdata[v])->volid;
             g_autofree char *named = guest_disk_named(set, config, volid, true);
 
-            if (named == NULL && !guest_volume_is_internal(volid)) {
+            if (named == NULL && !guest_volume_is_internal(volid)
+                && !is_unfinished(set, journal, volid)) {
                 guest_say(call, "VM %u: add unreferenced volume '%s' as unused disk", call->vmid,
                           volid);
                 guest_keep_volume(config, volid, call->vmid);
@@ -692,7 +712,11 @@ guest_rescan(const GuestCall *call, bool dry_run, GError **error)
     if (set == NULL) {
         return false;
     }
+    g_autoptr(GPtrArray) journal = storage_journal_entries(call->cfs, error);
+    if (journal == NULL) {
+        return false;
+    }
     correct_sizes(call, set, file->config);
-    add_forgotten(call, set, file->config);
+    add_forgotten(call, set, journal, file->config);
     return dry_run || guest_file_write(call->cfs, file, error);
 }

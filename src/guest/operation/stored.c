@@ -5,8 +5,10 @@
 #include "guest/config/history.h"
 #include "guest/core/volumes.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/qemu/process.h"
 #include "storage/reserve.h"
 #include "storage/volume.h"
+#include "storage/zero.h"
 
 enum { COMMIT_TRIES = 8 };
 
@@ -355,16 +357,65 @@ confirm(Allocation *allocation, StorageSet *set, char *volume, GError *cause, GE
                : NULL;
 }
 
+static bool
+check_still_runs(const void *data, GError **error)
+{
+    const GuestCall *call = data;
+
+    return guest_running(call->vmid)
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "VM %u has exited, and could not start while its new space was zeroed",
+                          call->vmid);
+}
+
+/* Zeroing can take hours, and the operation's lock would keep HA from restarting the VM. */
+static void
+guard_zeroing(const GuestCall *call)
+{
+    g_auto(GuestHa) ha = { 0 };
+
+    if (guest_running(call->vmid) && guest_ha_read(call->cfs, call->vmid, &ha, NULL)
+        && ha.managed) {
+        storage_zero_set_guard(check_still_runs, call);
+    }
+}
+
+static char *
+allocate(const GuestCall *call, StorageSet *set, const char *storage, const char *name,
+         const char *format, uint64_t size_bytes, StorageFill fill, GError **error)
+{
+    Allocation allocation = { .call = call };
+    GError *cause = NULL;
+
+    guard_zeroing(call);
+    char *volume = storage_alloc_recorded(set, call->cfs, storage, call->vmid, name, format,
+                                          size_bytes, fill, record_volume, &allocation, &cause);
+    storage_zero_set_guard(NULL, NULL);
+    return confirm(&allocation, set, volume, cause, error);
+}
+
 char *
 operation_alloc(const GuestCall *call, StorageSet *set, const char *storage, const char *name,
                 const char *format, uint64_t size_bytes, GError **error)
 {
-    Allocation allocation = { .call = call };
-    GError *cause = NULL;
-    char *volume = storage_alloc_recorded(set, call->cfs, storage, call->vmid, name, format,
-                                          size_bytes, record_volume, &allocation, &cause);
+    return allocate(call, set, storage, name, format, size_bytes, STORAGE_FILL_ZEROS, error);
+}
 
-    return confirm(&allocation, set, volume, cause, error);
+char *
+operation_alloc_target(const GuestCall *call, StorageSet *set, const char *storage,
+                       const char *format, uint64_t size_bytes, GError **error)
+{
+    return allocate(call, set, storage, NULL, format, size_bytes, STORAGE_FILL_BY_COPY, error);
+}
+
+bool
+operation_resize(const GuestCall *call, StorageSet *set, const char *volume, uint64_t size_bytes,
+                 GError **error)
+{
+    guard_zeroing(call);
+    bool done = storage_resize(set, call->cfs, volume, size_bytes, error);
+    storage_zero_set_guard(NULL, NULL);
+    return done;
 }
 
 char *

@@ -15,6 +15,16 @@ bool operation_store(const GuestCall *call, const Effect *effect, GError **error
 char *operation_alloc(const GuestCall *call, StorageSet *set, const char *storage, const char *name,
                       const char *format, uint64_t size_bytes, GError **error);
 
+/** operation_alloc_target: likewise, for a copy that writes all @size_bytes. The volume reads as
+ *  zero before that only with STORAGE_CAN_SPARSE, so that no block is written twice. */
+char *operation_alloc_target(const GuestCall *call, StorageSet *set, const char *storage,
+                             const char *format, uint64_t size_bytes, GError **error);
+
+/** operation_resize: storage_resize(). Like operation_alloc(), it fails if a running HA VM exits
+ *  while its new space is zeroed. */
+bool operation_resize(const GuestCall *call, StorageSet *set, const char *volume,
+                      uint64_t size_bytes, GError **error);
+
 /** operation_link: likewise for storage_clone(). */
 char *operation_link(const GuestCall *call, StorageSet *set, const char *base, const char *snapshot,
                      GError **error);

@@ -134,7 +134,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
         return NULL;
     }
     uint64_t bytes = (image.is.size_bytes + 4095) / 4096 * 4096;
-    g_autofree char *volume = operation_alloc(call, set, storage, NULL, format, bytes, error);
+    g_autofree char *volume = operation_alloc_target(call, set, storage, format, bytes, error);
     g_autoptr(StorageUse) target = volume != NULL ? storage_use(set, volume, error) : NULL;
     g_autofree char *path =
         target != NULL ? storage_path(set, volume, &made, NULL, NULL, error) : NULL;

@@ -178,8 +178,8 @@ allocate(Restore *restore, const RestoreDisk *disk, GError **error)
     VmRestorePlan *plan = restore->plan;
     uint64_t bytes =
         (disk->device->size_bytes + SIZE_UNIT_BYTES - 1) / SIZE_UNIT_BYTES * SIZE_UNIT_BYTES;
-    char *volume = operation_alloc(&restore->guest, plan->set, disk->storage, NULL, disk->format,
-                                   bytes, error);
+    char *volume = operation_alloc_target(&restore->guest, plan->set, disk->storage, disk->format,
+                                          bytes, error);
 
     if (volume == NULL) {
         q_prefix_error(error, "%s: ", disk->key);

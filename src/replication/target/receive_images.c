@@ -31,7 +31,7 @@ receive_make_image(Receiver *receiver, Volume *volume, GError **error)
         storage_alloc_replica(receiver->set, receiver->cfs, storage, receiver->vmid, name,
                               volume->format, volume->size, error);
 
-    volume->is_new = made != NULL && storage_can(receiver->set, made, STORAGE_CAN_SPARSE, NULL);
+    volume->is_new = made != NULL;
     return made != NULL;
 }
 

@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <string.h>
+#include "http/allocation.h"
 #include "http/answer.h"
 #include "http/callers.h"
 #include "http/credentials.h"
@@ -525,6 +526,21 @@ test_credentials(void)
     }
 }
 
+static void
+test_allocation(void)
+{
+#define CONFIG "/api2/json/nodes/n/qemu/100/config HTTP/1.1\r\nHost: n:8006\r\n\r\n"
+    g_assert_true(http_request_allocates("PUT " CONFIG "scsi1=san%3A8192"));
+    g_assert_true(http_request_allocates("PUT " CONFIG "scsi1=file%3dsan%3a0.5%2cssd%3d1&a=b"));
+    g_assert_true(http_request_allocates("PUT " CONFIG "{\"scsi1\":\"san:32\"}"));
+    g_assert_true(http_request_allocates("POST /api2/json/nodes/n/storage/san/content HTTP/1.1"));
+    g_assert_false(http_request_allocates("POST " CONFIG "scsi1=san%3A8192")); /* a task */
+    g_assert_false(http_request_allocates("PUT " CONFIG "scsi1=nas%3A100%2Fvm-100-disk-0.raw"));
+    g_assert_false(
+        http_request_allocates("PUT " CONFIG "net0=virtio%3DBC%3A24%3A11%3A00%3A00%3A12"));
+    g_assert_false(http_request_allocates("GET /api2/json/nodes/n/storage/san/content HTTP/1.1"));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -549,5 +565,6 @@ main(int argc, char **argv)
     g_test_add_func("/answer/phrase", test_phrase);
     g_test_add_func("/answer/outages", test_outages);
     g_test_add_func("/credentials", test_credentials);
+    g_test_add_func("/http/allocation", test_allocation);
     return g_test_run();
 }

@@ -249,8 +249,9 @@ test_alloc_noted(void)
     Place p = place();
     g_autoptr(GError) error = NULL;
     g_autofree char *marker = g_build_filename(p.path, "noted", NULL), *noted = NULL;
-    g_autofree char *volid = storage_alloc_recorded(p.set, NULL, "test", 100, NULL, "qcow2",
-                                                    1 << 20, put_marker, &p, &error);
+    g_autofree char *volid =
+        storage_alloc_recorded(p.set, NULL, "test", 100, NULL, "qcow2", 1 << 20, STORAGE_FILL_ZEROS,
+                               put_marker, &p, &error);
 
     g_assert_no_error(error);
     g_assert_true(g_file_get_contents(marker, &noted, NULL, NULL));
