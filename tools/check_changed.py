@@ -177,6 +177,31 @@ class Reach:
                 tests |= older & self.tests_of_file(file, seen)
         return tests
 
+    def find_readers(self, variables: set[Function]) -> set[Function]:
+        """The functions that name these variables, or a table that leads to them."""
+        readers = set()
+        seen, pending = set(variables), list(variables)
+        while pending:
+            for file, user in self.sources.users(*pending.pop()):
+                found = Function(file, user.name)
+                if user.kind is Kind.FUNCTION:
+                    readers.add(found)
+                elif user.name and found not in seen:
+                    seen.add(found)
+                    pending.append(found)
+        return readers
+
+    def tests_of_data(self, file: str, data: list[c_source.Definition]) -> set[str]:
+        """Code in other files can read a table without calling a function of this one, as it does the API's methods.
+
+        Every lab reads those tables, so labs count only if the file has no functions or exports the changed table.
+        """
+        tables = (found for found in self.sources.definitions(file) if found.kind is Kind.DATA and found.name)
+        readers = self.record.tests_of(self.find_readers({Function(file, table.name) for table in tables}))
+        if all(found.is_static for found in data if found.name) and file in self.record.by_file:
+            readers = {test for test in readers if not any(fnmatch.fnmatchcase(test, labs) for labs in LABS.split())}
+        return readers | self.tests_of_file(file, set())
+
     def weigh(self, tests: Iterable[str], file: str) -> dict[str, float]:
         share = self.share_of(file)
         return {test: 0.1 + 0.9 * share.get(test, 0) for test in tests}
@@ -195,12 +220,9 @@ class Reach:
                 yield Change(str(function), self.weigh(self.tests_of_name(function, set()), file))
             elif tests := self.record.tests_of([function]):
                 yield Change(f"{function} (removed)", self.weigh(tests, file))
-        if data := [found for found in changed if found.kind is Kind.DATA]:
-            # Code in other files reads an exported table without calling a function of this one.
-            exported = {Function(file, found.name) for found in data if found.name and not found.is_static}
-            readers = {test for variable in exported for test in self.tests_of_name(variable, set())}
-            if (tests := readers | self.tests_of_file(file, set())) or file in self.sources.texts:
-                yield Change(file, self.weigh(tests, file))
+        data = [found for found in changed if found.kind is Kind.DATA]
+        if data and ((tests := self.tests_of_data(file, data)) or file in self.sources.texts):
+            yield Change(file, self.weigh(tests, file))
 
 
 def find_changes(root: pathlib.Path, build: pathlib.Path, base: str, cases: list[Case], record: Record) -> list[Change]:
