@@ -61,7 +61,7 @@ keys_verify(const char *public_pem, const char *text, const char *encoded)
 
 /* @plain (transfer full) */
 static char *
-make_ticket(char *plain, const char *aad, GError **error)
+make_ticket(char *plain, const char *separator, const char *aad, GError **error)
 {
     g_autofree char *signed_plain = plain;
     g_autofree char *pem = q_file_read(Q_PVE_DIR "/" KEY_FILE, KEY_MAX_BYTES, NULL, error);
@@ -76,7 +76,7 @@ make_ticket(char *plain, const char *aad, GError **error)
     }
     g_autofree char *text = ticket_signed_text(plain, aad);
     g_autofree char *signature = keys_sign(pem, text, error);
-    return signature != NULL ? g_strdup_printf("%s::%s", signed_plain, signature) : NULL;
+    return signature != NULL ? g_strconcat(signed_plain, separator, signature, NULL) : NULL;
 }
 
 char *
@@ -88,13 +88,16 @@ keys_ticket(const char *kind, const char *data, const char *aad, GError **error)
 char *
 keys_ticket_at(const char *kind, const char *data, const char *aad, int64_t time_s, GError **error)
 {
-    return make_ticket(ticket_plain(kind, data, 0, time_s), aad, error);
+    return make_ticket(ticket_plain(kind, data, 0, time_s), "::", aad, error);
 }
 
 char *
-keys_login_ticket(const char *user, int64_t since_s, GError **error)
+keys_login_ticket(const char *user, int64_t since_s, const char *session, GError **error)
 {
-    return make_ticket(ticket_plain("PVE", user, since_s, q_clock_wall_s()), NULL, error);
+    g_autofree char *plain = ticket_plain("PVE", user, since_s, q_clock_wall_s());
+
+    return session != NULL ? make_ticket(g_strconcat(plain, "::", session, NULL), ".", NULL, error)
+                           : make_ticket(g_steal_pointer(&plain), "::", NULL, error);
 }
 
 /* (transfer full) */

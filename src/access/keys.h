@@ -21,8 +21,8 @@ char *keys_ticket_at(const char *kind, const char *data, const char *aad, int64_
                      GError **error);
 
 /** keys_login_ticket: (transfer full): one that lets @user in. @since_s: 0, or since when he is in
- */
-char *keys_login_ticket(const char *user, int64_t since_s, GError **error);
+ *  @session: (nullable): the ID that the ticket names */
+char *keys_login_ticket(const char *user, int64_t since_s, const char *session, GError **error);
 
 /** keys_are_readable: false with Q_ERROR_INTERNAL while /etc/pve is away. A refusal must then not
  *  be a 401, which makes a client discard its credentials. */

@@ -6,9 +6,11 @@
 #include "access/pam.h"
 #include "access/passwords.h"
 #include "access/realms.h"
+#include "access/sessions.h"
 #include "access/throttle.h"
 #include "access/users.h"
 #include "base/sorted.h"
+#include "cfs/client/cluster_version.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -98,14 +100,20 @@ is_still_let_in(const Ticket *ticket, GError **error)
                           "the password was changed after the ticket was issued");
 }
 
-int64_t
-login_since_s(const char *password, const char *user)
+char *
+login_ticket(CfsClient *cfs, const char *user, const char *password, GError **error)
 {
-    g_autoptr(Ticket) ticket = !is_of_ours(user) ? ticket_parse(password, NULL) : NULL;
+    g_autoptr(Ticket) shown = password != NULL ? ticket_parse(password, NULL) : NULL;
+    bool renews =
+        shown != NULL && strcmp(shown->kind, "PVE") == 0 && strcmp(shown->data, user) == 0;
+    g_autofree char *session = NULL;
 
-    return ticket != NULL && strcmp(ticket->kind, "PVE") == 0 && strcmp(ticket->data, user) == 0
-               ? ticket->since_s
-               : 0;
+    if (cfs != NULL && cluster_version_at_least(cfs, SESSIONS_SINCE)) {
+        session = renews ? g_strdup(shown->session)
+                         : random_text("0123456789abcdef", TICKET_SESSION_LENGTH);
+    }
+    return keys_login_ticket(user, renews && !is_of_ours(user) ? shown->since_s : 0, session,
+                             error);
 }
 
 static bool
@@ -120,7 +128,7 @@ check_ticket(const UserCfg *cfg, const char *user, const char *text, GError **er
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the ticket belongs to '%s'", holder);
     }
     g_autoptr(Ticket) ticket = ticket_parse(text, NULL);
-    return access_check_user(cfg, holder, q_clock_wall_s(), error)
+    return sessions_check(ticket, error) && access_check_user(cfg, holder, q_clock_wall_s(), error)
            && is_still_let_in(ticket, error);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/error.h"
+#include "cfs/client/client.h"
 
 /* The answer to a failed login, whatever was wrong. */
 #define LOGIN_REFUSED "authentication failure"
@@ -32,9 +33,9 @@ typedef struct {
  */
 bool login_check(const LoginRequest *request, char **user, char **half, GError **error);
 
-/** login_since_s: what @user's next ticket is to tell if @password, with which he was let in, is a
- *  ticket; 0: nothing */
-int64_t login_since_s(const char *password, const char *user);
+/** login_ticket: (transfer full): the ticket of @user, who has logged in with @password (nullable).
+ *  If that is the user's own ticket, its session continues. @cfs: (nullable) */
+char *login_ticket(CfsClient *cfs, const char *user, const char *password, GError **error);
 
 /** login_failure_line: (transfer full): what the log says of a failure, and fail2ban reads:
  * "rhost=" stands in it once, whatever @user calls himself */

@@ -288,6 +288,12 @@ api_stream(ApiCall *call, GError **error)
     return api_stream_ref(*session->stream);
 }
 
+const Ticket *
+api_ticket(const ApiCall *call)
+{
+    return call->priv->session->ticket;
+}
+
 void
 api_open_console(ApiCall *call, char *socket)
 {

@@ -1,4 +1,5 @@
 #pragma once
+#include "access/core/ticket.h"
 #include "access/core/user_cfg.h"
 #include "api/bind.h"
 #include "task/worker.h"
@@ -49,11 +50,15 @@ struct ApiSession {
     ClusterView *view; /* (nullable): that the program keeps current; else a call makes its own */
     bool no_forward;   /* it came from another node already, or --noproxy */
     const char *cookie, *authorization,
-        *csrf;              /* (nullable) as the caller sent them, for forwarding */
+        *csrf;            /* (nullable) as the caller sent them, for forwarding */
+    const Ticket *ticket; /* (nullable): that the caller has shown; verified only if .user is set */
     const char *last_event; /* (nullable): the id that the caller of a stream got last */
     ApiStream **stream;     /* (nullable): where api_stream() puts a reference for the server */
     char **console;         /* (nullable): where api_open_console() puts the socket */
 };
+
+/** api_ticket: (nullable): .ticket of the call's session */
+const Ticket *api_ticket(const ApiCall *call);
 
 /** api_find: the method behind @verb and @path ("/nodes/node1/qemu"; parts %-decoded if @encoded);
  *  the path's parameters are added to @raw.

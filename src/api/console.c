@@ -4,7 +4,9 @@
 #include "access/console.h"
 #include "access/core/user_cfg.h"
 #include "access/passwords.h"
+#include "access/sessions.h"
 #include "access/users.h"
+#include "api/call.h"
 #include "api/qemu/qemu_priv.h"
 #include "console/picture.h"
 #include "console/serve.h"
@@ -48,9 +50,10 @@ static const ApiColumn columns[] = {
 /* ------------------------------------------------------------------ the task that serves */
 
 typedef struct {
-    char *path;   /* ACL path that tickets are bound to */
-    char *socket; /* of QEMU; NULL: a shell */
-    char *login;  /* who is logged in already; NULL: it asks */
+    char *path;    /* ACL path that tickets are bound to */
+    char *socket;  /* of QEMU; NULL: a shell */
+    char *login;   /* who is logged in already; NULL: it asks */
+    char *session; /* whose end closes the console; NULL: a token or a command has opened it */
     int64_t port, width, height;
     bool terminal;
 } ServeArgs;
@@ -60,6 +63,7 @@ static const ApiParam serve_params[] = {
     API_PARAM(ServeArgs, socket, API_STRING, .optional = true, .doc = "Socket of QEMU."),
     API_PARAM(ServeArgs, login, API_STRING, .optional = true,
               .doc = "Account that needs no password."),
+    API_PARAM(ServeArgs, session, API_STRING, .optional = true, .doc = "ID of the login session."),
     API_PARAM(ServeArgs, port, API_INTEGER, .doc = "Port that was reserved."),
     API_PARAM(ServeArgs, terminal, API_BOOLEAN, .optional = true,
               .doc = "The client is a terminal."),
@@ -71,7 +75,7 @@ static const ApiParam serve_params[] = {
 };
 
 typedef struct {
-    const char *user, *path;
+    const char *user, *path, *session;
     int64_t port;
 } Visit;
 
@@ -92,6 +96,12 @@ may_stay(gpointer data, GError **error)
     const char *const needed[] = { is_guest ? "VM.Console" : "Sys.Console", NULL };
     g_autoptr(UserCfg) users = users_read();
 
+    if (visit->session != NULL) {
+        sessions_reload();
+        if (sessions_has_ended(visit->user, visit->session)) {
+            return q_set_error(error, Q_ERROR_DENIED, "%s has logged out", visit->user);
+        }
+    }
     if (!g_file_test(Q_PVE_DIR "/user.cfg", G_FILE_TEST_EXISTS)) {
         return true; /* the cluster filesystem is away for a moment: nobody's rights have changed */
     }
@@ -106,7 +116,7 @@ static JsonNode *
 serve_run(ApiCall *call, const void *data, GError **error)
 {
     const ServeArgs *args = data;
-    Visit visit = { call->user, args->path, args->port };
+    Visit visit = { call->user, args->path, args->session, args->port };
     const ConsoleGuard guard = { args->terminal ? greeting_is_good : NULL, may_stay, &visit };
     const char *as[] = { "login", "-f", args->login, NULL }, *asking[] = { "login", NULL };
     const char *const *shell = args->login != NULL ? as : asking;
@@ -158,6 +168,9 @@ open_console(ApiCall *call, const Opening *what, GError **error)
     json_object_set_int_member(arguments, "terminal", what->terminal);
     json_object_set_int_member(arguments, "width", what->width);
     json_object_set_int_member(arguments, "height", what->height);
+    if (api_ticket(call) != NULL) {
+        json_object_set_string_member(arguments, "session", api_ticket(call)->session);
+    }
     if (what->socket != NULL) {
         json_object_set_string_member(arguments, "socket", what->socket);
     } else if (api_is_root(call)) {

@@ -20,6 +20,7 @@
 #include "http/rejoin.h"
 #include "http/call_priv.h"
 #include "http/server.h"
+#include "http/session_upkeep.h"
 #include "http/splice.h"
 #include "http/upgrade.h"
 #include "http/upstream.h"
@@ -235,7 +236,8 @@ http_call_done(gpointer data)
             g_timeout_add(CONSOLE_STEP_MS, enter_console, call);
         }
     } else if (call->stream != NULL) {
-        http_events_start(call->request, g_steal_pointer(&call->stream));
+        http_events_start(call->request, g_steal_pointer(&call->stream),
+                          call->ticket != NULL ? call->ticket->session : NULL);
         http_call_free(call);
     } else if (call->is_login && call->answer.status == 401
                && strcmp(call->answer.phrase, LOGIN_OUTLIVED) != 0) {
@@ -496,6 +498,7 @@ http_apid_main(void)
         return 1;
     }
     on_house_time(&apid);
+    http_session_upkeep_start();
     http_key_upkeep_start(apid.node);
     http_rejoin_start(apid.node);
     q_notify("READY=1");

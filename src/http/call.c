@@ -5,6 +5,7 @@
 #include "access/core/trail.h"
 #include "access/keys.h"
 #include "access/login.h"
+#include "access/sessions.h"
 #include "access/users.h"
 #include "api/access/methods.h"
 #include "api/audit.h"
@@ -42,6 +43,7 @@ http_call_free(Call *call)
     g_free(call->cookie);
     g_free(call->authorization);
     g_free(call->csrf);
+    ticket_free(call->ticket);
     g_free(call->last_event);
     g_free(call->on_behalf);
     g_free(call->caller);
@@ -93,10 +95,12 @@ authenticate(Call *call, GError **error)
     g_autofree char *user = NULL, *node = NULL;
     g_autoptr(GError) failed = NULL;
 
+    call->ticket = http_credentials_ticket(call->cookie, call->authorization);
     if (call->user != NULL || (call->reject != NULL && !is_node)) {
         return true;
     }
-    if (!http_verify(call->apid->verifier, &proof, &user, &node, &failed)) {
+    if (!http_verify(call->apid->verifier, &proof, &user, &node, &failed)
+        || (call->ticket != NULL && !sessions_check(call->ticket, &failed))) {
         if (is_node || failed->code != Q_ERROR_UNAUTHENTICATED) {
             return q_propagate_error(error, &failed);
         }
@@ -168,9 +172,7 @@ move_ticket_to_cookie(Call *call, JsonNode *answer)
     JsonObject *data = JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
     const char *ticket = data != NULL ? q_json_string(data, "ticket", NULL) : NULL;
 
-    if (call->verb == API_DELETE) {
-        call->set_cookie = g_strdup("PVEAuthCookie=; Max-Age=0" COOKIE_RULES);
-    } else if (ticket != NULL && !q_json_bool(data, "NeedTFA", false)) {
+    if (ticket != NULL && !q_json_bool(data, "NeedTFA", false)) {
         g_autofree char *escaped = g_uri_escape_string(ticket, ":@/+=!", FALSE);
         call->set_cookie = g_strconcat("PVEAuthCookie=", escaped, COOKIE_RULES, NULL);
         json_object_remove_member(data, "ticket");
@@ -211,7 +213,8 @@ session_of(Call *call, const ApiHost *with)
                          .no_forward = call->forwarded,
                          .cookie = call->cookie,
                          .authorization = call->authorization,
-                         .csrf = call->csrf };
+                         .csrf = call->csrf,
+                         .ticket = call->ticket };
 }
 
 /* A websocket to another node: the connection itself, instead of an answer. */
@@ -447,6 +450,9 @@ http_call_work(gpointer data, gpointer unused)
     g_autoptr(JsonNode) answer = raw != NULL ? run_method(call, raw, &extra, &error) : NULL;
 
     confirm_missing(&error);
+    if (call->method == &api_access_ticket_delete && (answer != NULL || call->is_page)) {
+        call->set_cookie = g_strdup("PVEAuthCookie=; Max-Age=0" COOKIE_RULES);
+    }
     audit(call, raw, &extra, error);
     if (call->is_login) {
         audit_login(call, raw, answer, error);

@@ -41,6 +41,7 @@ typedef struct {
     char *claimed_user, *claimed_member; /* by the headers */
     bool is_local_root;                  /* a process of root on this node, as itself */
     char *client, *reject, *cookie, *authorization, *csrf;
+    Ticket *ticket; /* (nullable): as shown, also if it is invalid */
     char *last_event;
     char *caller; /* as whom it counts among them; NULL: not */
     bool is_stranger;

@@ -76,3 +76,13 @@ http_credentials_read(const char *cookie, const char *authorization)
     char *ticket = ticket_of_cookie(cookie);
     return (HttpCredentials){ .kind = ticket != NULL ? HTTP_TICKET : HTTP_NOBODY, .text = ticket };
 }
+
+Ticket *
+http_credentials_ticket(const char *cookie, const char *authorization)
+{
+    HttpCredentials shown = http_credentials_read(cookie, authorization);
+    Ticket *ticket = shown.kind == HTTP_TICKET ? ticket_parse(shown.text, NULL) : NULL;
+
+    http_credentials_clear(&shown);
+    return ticket;
+}

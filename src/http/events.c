@@ -1,5 +1,6 @@
 #include "http/events.h"
 #include <string.h>
+#include "access/sessions.h"
 #include "http/reply.h"
 #include "sys/clock.h"
 #include "sys/loop.h"
@@ -13,6 +14,7 @@ enum {
 /* One client, in the main loop. */
 typedef struct {
     ApiStream *stream;
+    char *session; /* (nullable) */
     GIOStream *io;
     char *out; /* being written; NULL: nothing */
     size_t length, sent;
@@ -33,6 +35,7 @@ events_unref(gpointer data)
 
     if (g_atomic_ref_count_dec(&events->references)) {
         api_stream_unref(events->stream);
+        g_free(events->session);
         g_free(events->out);
         g_free(events);
     }
@@ -101,6 +104,11 @@ put(Events *events, char *text)
 static void
 send_next(Events *events)
 {
+    if (events->session != NULL
+        && sessions_has_ended(api_stream_user(events->stream), events->session)) {
+        events_end(events);
+        return;
+    }
     while (!events->ended && events->waiting == NULL && flush(events)) {
         char *text = api_stream_take(events->stream);
         if (*text == '\0') {
@@ -147,13 +155,13 @@ on_comment_time(gpointer data)
     }
     if (events->out == NULL) {
         put(events, g_strdup(":\n\n"));
-        send_next(events);
+        send_next(events); /* may free @events, which removes this timer */
     }
-    return !events->ended;
+    return G_SOURCE_CONTINUE;
 }
 
 void
-http_events_start(HttpRequest *request, ApiStream *stream)
+http_events_start(HttpRequest *request, ApiStream *stream, const char *session)
 {
     HttpReply reply = { .status = 200,
                         .phrase = "OK",
@@ -167,6 +175,7 @@ http_events_start(HttpRequest *request, ApiStream *stream)
 
     g_atomic_ref_count_init(&events->references);
     events->stream = stream;
+    events->session = g_strdup(session);
     events->io = http_request_take(request, &unread);
     events->timer = g_timeout_add_seconds(COMMENT_S, on_comment_time, events);
     http_reply_put(head, &reply, q_clock_wall_s());

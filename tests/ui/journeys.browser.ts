@@ -151,3 +151,15 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
     await shoot(it, 'node-lost');
     assert.equal(lab('history', '--overlaps', '100'), '');
 });
+
+journey('Log out ends the session, also for a copy of its cookie', async (it) => {
+    const cookies = await it.context().cookies();
+    await it.getByRole('button', { name: /root@pam/ }).click();
+    await it.getByText('Log out').click();
+    await it.getByLabel('Password').waitFor();
+    assert.deepEqual(await it.context().cookies(), []);
+    await it.context().addCookies(cookies);
+    assert.equal(await it.evaluate(async () => (await fetch('/api2/json/nodes')).status), 401);
+    await it.reload();
+    await it.getByLabel('Password').waitFor();
+});

@@ -102,6 +102,24 @@ parse_times(char **parts, guint count, Ticket *ticket)
            && (count < 4 || *parts[1] != '\0');
 }
 
+/* @tail: what follows "::" in @text */
+static void
+parse_signature(const char *text, const char *tail, Ticket *ticket)
+{
+    const char *dot = tail + strspn(tail, "0123456789abcdef");
+
+    if (dot - tail == TICKET_SESSION_LENGTH && *dot == '.') {
+        ticket->plain = g_strndup(text, dot - text);
+        ticket->signature = g_strdup(dot + 1);
+        ticket->session = g_strndup(tail, TICKET_SESSION_LENGTH);
+        return;
+    }
+    ticket->plain = g_strndup(text, tail - strlen("::") - text);
+    ticket->signature = g_strdup(tail);
+    ticket->session = g_compute_checksum_for_string(G_CHECKSUM_SHA256, ticket->plain, -1);
+    ticket->session[TICKET_SESSION_LENGTH] = '\0';
+}
+
 Ticket *
 ticket_parse(const char *text, GError **error)
 {
@@ -115,10 +133,10 @@ ticket_parse(const char *text, GError **error)
         return NULL;
     }
     g_autoptr(Ticket) ticket = g_new0(Ticket, 1);
-    ticket->plain = g_strndup(text, mark - text);
-    ticket->signature = g_strdup(mark + 2);
+    g_autofree char *head = g_strndup(text, mark - text);
+    parse_signature(text, mark + 2, ticket);
 
-    g_auto(GStrv) parts = g_strsplit(ticket->plain, ":", 5);
+    g_auto(GStrv) parts = g_strsplit(head, ":", 5);
     guint count = g_strv_length(parts);
     if (count < 2 || count > 4 || !kind_is_valid(parts[0]) || !parse_times(parts, count, ticket)) {
         q_set_error(error, Q_ERROR_UNAUTHENTICATED, "not a ticket");
@@ -143,6 +161,7 @@ ticket_free(Ticket *ticket)
     g_free(ticket->data);
     g_free(ticket->plain);
     g_free(ticket->signature);
+    g_free(ticket->session);
     g_free(ticket);
 }
 

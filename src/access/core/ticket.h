@@ -6,6 +6,7 @@
  * without data), signed over all before "::", with ":AAD" appended where the kind binds more (a
  * console, a root call to another node). One that was renewed may tell since when its user is in:
  * KIND:DATA:SINCE:HHHHHHHH::SIGNATURE. Signing and verifying stand in access/keys.h.
+ * A login's ticket ends with "::SESSION.SIGNATURE", and is signed over all before the dot.
  */
 typedef struct {
     char *kind; /* "PVE", "PVEVNC", "PVETUNNEL", "PVENODE" */
@@ -14,9 +15,10 @@ typedef struct {
     int64_t since_s; /* when its user logged in; made_at_s if it does not tell */
     char *plain;     /* what was signed, without AAD */
     char *signature; /* base64 */
+    char *session;   /* its ID; a digest of the ticket if that names none */
 } Ticket;
 
-enum { TICKET_MAX_LENGTH = 4096 };
+enum { TICKET_MAX_LENGTH = 4096, TICKET_SESSION_LENGTH = 32 };
 
 Ticket *ticket_parse(const char *text, GError **error);
 void ticket_free(Ticket *ticket);

@@ -4,11 +4,14 @@
 #include "access/console.h"
 #include "access/keys.h"
 #include "access/login.h"
+#include "access/sessions.h"
 #include "access/users.h"
 #include "api/access/access_priv.h"
+#include "api/call.h"
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "base/sorted.h"
+#include "cfs/client/cluster_version.h"
 #include "sys/clock.h"
 
 /* ------------------------------------------------------------------ GET /access */
@@ -164,10 +167,11 @@ half_answer(const char *user, const char *half, GError **error)
 }
 
 JsonNode *
-access_login_answer(ApiCall *call, const char *user, int64_t since_s, GError **error)
+access_login_answer(ApiCall *call, const char *user, const char *password, GError **error)
 {
     static const char *const audit[] = { "Sys.Audit", NULL };
-    g_autofree char *ticket = keys_login_ticket(user, since_s, error);
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autofree char *ticket = login_ticket(cfs, user, password, error);
     g_autofree char *secret = ticket != NULL ? keys_csrf_secret(error) : NULL;
     g_autoptr(UserCfg) cfg = users_read();
 
@@ -180,7 +184,6 @@ access_login_answer(ApiCall *call, const char *user, int64_t since_s, GError **e
     json_object_set_object_member(answer, "cap", access_capabilities(cfg, user));
     json_object_set_string_member(answer, "ticket", ticket);
     json_object_set_string_member(answer, "CSRFPreventionToken", csrf);
-    CfsClient *cfs = api_cfs(call, NULL);
     if (cfs != NULL) {
         g_autofree char *line = g_strdup_printf("successful auth for user '%s'", user);
         cfs_log(cfs, LOG_INFO, "pvedaemon", user, line);
@@ -211,7 +214,7 @@ ticket_run(ApiCall *call, const void *data, GError **error)
         return half_answer(user, half, error);
     }
     if (args->path == NULL) {
-        return access_login_answer(call, user, login_since_s(args->password, user), error);
+        return access_login_answer(call, user, args->password, error);
     }
     g_autoptr(UserCfg) cfg = users_read();
     if (!access_holds(cfg, user, args->path, (const char *const *)args->privs, false)) {
@@ -292,17 +295,44 @@ const ApiMethod api_access_greeting = {
     .run = greeting_run,
 };
 
+/* An expired ticket is enough, because a copy of it may have been renewed. */
 static JsonNode *
 ticket_delete_run(ApiCall *call, const void *args, GError **error)
 {
+    const Ticket *ticket = api_ticket(call);
+    g_autoptr(GError) cause = NULL;
+
+    if (ticket == NULL || strcmp(ticket->kind, "PVE") != 0) {
+        return q_json_node_null();
+    }
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(ClusterVersion) cluster = cfs != NULL ? cluster_version_read(cfs, error) : NULL;
+    if (cluster == NULL) {
+        return NULL;
+    }
+    if (!keys_have_signed(ticket)) {
+        return keys_are_readable(error) ? q_json_node_null() : NULL;
+    }
+    if (!cluster_version_check(cluster, SESSIONS_SINCE, "ending a session's tickets", &cause)) {
+        api_caution(call, cause->message);
+        return q_json_node_null();
+    }
+    sessions_end(ticket);
+    if (!sessions_publish(cfs, &cause)) {
+        g_autofree char *text =
+            g_strdup_printf("the session has ended on %s, and ends on the other nodes later: %s",
+                            call->node, cause->message);
+        api_caution(call, text);
+    }
     return q_json_node_null();
 }
 
 const ApiMethod api_access_ticket_delete = {
     .verb = API_DELETE,
     .path = "/access/ticket",
-    .doc = "Log out by expiring the console's HttpOnly cookie.",
+    .doc = "Log out: end the session's tickets and consoles on all nodes.",
     .access = "world",
+    .as_root = true,
     .run = ticket_delete_run,
 };
 

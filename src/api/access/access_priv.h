@@ -13,8 +13,9 @@ JsonNode *access_change_run(ApiCall *call, const char *action, AccessChange chan
                             const void *args, GError **error);
 
 /** access_login_answer: (transfer full): ticket, CSRF token and capabilities of who has just logged
- * in, or since @since_s. */
-JsonNode *access_login_answer(ApiCall *call, const char *user, int64_t since_s, GError **error);
+ * in with @password (nullable), which may be a ticket. */
+JsonNode *access_login_answer(ApiCall *call, const char *user, const char *password,
+                              GError **error);
 
 /** access_capabilities: (transfer full): what a user may anywhere, by area, for pages. */
 JsonObject *access_capabilities(const UserCfg *cfg, const char *user);

@@ -194,7 +194,7 @@ login_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *user = check(call, data, &why);
     if (user != NULL) {
         q_info("successful auth for user '%s'", user);
-        return access_login_answer(call, user, 0, error);
+        return access_login_answer(call, user, NULL, error);
     }
     if (why->code == Q_ERROR_UNAUTHENTICATED) {
         login_refuse(call->client, "", why, error);

@@ -35,7 +35,7 @@ on_request(HttpRequest *request, gpointer data)
         world->stream = api_stream_new("ada@pve", http_request_header(request, "Last-Event-ID"));
         g_assert_cmpstr(api_stream_last_id(world->stream), ==, "41");
         api_stream_send(world->stream, "first", "42", "{}");
-        http_events_start(request, api_stream_ref(world->stream));
+        http_events_start(request, api_stream_ref(world->stream), NULL);
     } else if (strcmp(path, "/long") == 0) {
         g_autofree char *text = g_strnfill(3 * 1024 * 1024, 'x');
         http_request_answer(request, 200, "OK", "text/plain", text, strlen(text));

@@ -147,7 +147,7 @@ export async function ask(
             signal,
             body: inQuery ? undefined : values,
             headers: {
-                ...(isLogin || method === 'GET /access/ticket' ? { 'Quorate-Page': '1' } : {}),
+                ...(isLogin || path === '/access/ticket' ? { 'Quorate-Page': '1' } : {}),
                 ...(verb === 'GET' ? {} : { CSRFPreventionToken: session.value?.CSRFPreventionToken ?? '' }),
             },
         }).catch((cause: unknown) => {

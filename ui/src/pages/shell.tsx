@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import { Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { call, clusterTime, loginNeeded, may, session } from '../api/call.ts';
+import { call, caution, clusterTime, loginNeeded, may, session } from '../api/call.ts';
 import { clock, later } from '../core/text.ts';
 import { page, path } from '../live/route.ts';
 import { armed, cluster, loaded, nodes, quorate, runningTasks, status, verdict } from '../live/store.ts';
@@ -52,6 +52,17 @@ function SafetyBadge() {
     );
 }
 
+/** After a failure the page stays, so that it does not look as if the session had ended. */
+function logOut(): void {
+    call('DELETE /access/ticket').then(
+        () => location.reload(),
+        (error: Error) => {
+            const text = `${t('The session has not ended')}: ${error.message}`;
+            caution.value = { text, statements: [], at: clusterTime() };
+        },
+    );
+}
+
 function userMenu(event: MouseEvent): void {
     const themes = { '': t('System theme'), light: t('Light'), dark: t('Dark') };
     openMenu(event, [
@@ -61,14 +72,7 @@ function userMenu(event: MouseEvent): void {
         ...Object.entries(LANGUAGES)
             .filter(([name]) => name !== language.value)
             .map(([name, text]) => ({ text, run: () => void chooseLanguage(name) })),
-        {
-            text: t('Log out'),
-            icon: 'power',
-            run: () =>
-                void call('DELETE /access/ticket')
-                    .catch(() => undefined)
-                    .then(() => location.reload()),
-        },
+        { text: t('Log out'), icon: 'power', run: logOut },
     ]);
 }
 

@@ -739,6 +739,7 @@ export const de: Record<string, string> = {
     Light: 'Hell',
     Dark: 'Dunkel',
     'Log out': 'Abmelden',
+    'The session has not ended': 'Die Sitzung wurde nicht beendet',
     'Overview of {name}': 'Übersicht von {name}',
     'this node': 'dieser Knoten',
     '{n} running': '{n} laufen',
