@@ -26,6 +26,11 @@ while read -r release _; do
             has_byte "$(on node1 sh -c 'ls /var/lib/vz/data/images/110/*')" 2
         ok "$release: a backup is restored"
     fi
+    if dpkg --compare-versions "$release" ge 0.5.0; then
+        on node1 sh -c 'qmrestore "$(pvesm list vault | grep -o "^vault:[^ ]*")" 112 --storage data' > /dev/null &&
+            has_byte "$(on node1 sh -c 'ls /var/lib/vz/data/images/112/*')" 2
+        ok "$release: so is an incremental backup"
+    fi
     on node1 sh -ec 'ha-manager remove vm:100; qm clone 100 111 --snapname first --full 1; qm destroy 102' > /dev/null &&
         has_byte /var/lib/vz/data/images/111/vm-111-disk-0.qcow2 1
     ok "$release: a snapshot is cloned, and a linked clone destroyed"

@@ -39,29 +39,16 @@ make_master() {
     within 120 ha_says "$1" "^master $1 " || return
     for node in "${others[@]}"; do unit "$node" start quorate-crmd || return; done
 }
-# Prints the output of each command that needs cluster version 5, in one line each.
-new_options() {
-    local command
-    for command in 'pvesh set /cluster/options --pve-compat 2' 'pvesh set /cluster/options --ha tolerance=15,reboot_wait=200' \
-        'ha-manager set vm:100 --on-poweroff stop' 'ha-manager recover vm:100'; do
-        on "$1" sh -c "$command" 2>&1 | paste -sd ' '
-    done
-}
+# A node of the release would follow the opposite of this rule.
+new_option() { on "$1" ha-manager rules add node-affinity avoid --resources vm:500 --nodes node3 --affinity negative 2>&1; }
 cluster_version() { on "$1" pvesh get /cluster/status --output-format json | jq '.[0]."cluster-version"'; }
-# claim_release NODE TEXT: its cfsd publishes TEXT as its release.
-claim_release() {
-    on "$1" python3 -c 'import json, socket, sys
-cfsd = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-cfsd.connect("/run/quorate/cfs.sock")
-for request in {"op": "hello", "program": "test", "version": 1}, {"id": 1, "op": "status.set", "key": "quorate-version", "text": sys.argv[1]}:
-    cfsd.send(json.dumps(request).encode())
-    assert "ok" in json.loads(cfsd.recv(65536))' "$2"
-}
+api() { on "$1" curl -ks --noproxy '*' -m 60 "https://127.0.0.1:8006/api2/json$2" "${@:3}"; } # NODE PATH
+login() { api "$1" /access/ticket -d username=root@pam --data-urlencode "password=$(lab password)" | jq -r .data.ticket; }
+ticket_status() { api "$1" /version -b "PVEAuthCookie=$2" -o /dev/null -w '%{http_code}'; }
 restart_cfsd() { unit "$1" stop quorate-cfsd && unit "$1" start quorate-cfsd; }
-revert_latest() { on "$1" pvecm revert "$(on "$1" pvecm history "$2" --output-format json | jq 'map(.revision) | max')" "$2" --dry-run 1; } # NODE FILE
 disk_mark() { on "$1" od -An -tu1 -j 1048576 -N 1 /mnt/shared/images/100/vm-100-disk-0.raw | tr -d ' '; }
 
-# fails_over MASTER FROM TO TEXT [COMMAND]: VM 100 runs on FROM, and may run only there and on TO. COMMAND runs while FROM is off.
+# fails_over MASTER FROM TO TEXT: VM 100 runs on FROM, and may run only there and on TO.
 fails_over() {
     local before cut_s mark=$((++marks))
     on "$1" ha-manager rules set node-affinity pair --nodes "$2,$3" && make_master "$1" && runs_on "$2" 100 &&
@@ -70,7 +57,6 @@ fails_over() {
     before=$(processes 500) cut_s=$SECONDS
     lab power off "$2" > /dev/null && runs_on "$3" 100; ok "its VM is recovered on $3 after $((SECONDS - cut_s)) s" || exit
     same "$(disk_mark "$3") $(processes 500)" "$mark $before" "with its last write, and the other HA VM has kept running"
-    "${5:-true}"
     lab power on "$2" > /dev/null && within 180 node_has_booted "$2" && agree_on_writes; ok "$2 returns, and all nodes agree on writes" || exit
 }
 
@@ -86,20 +72,11 @@ on node1 ha-manager crm-command disarm-ha freeze && within 120 ha_says node1 'fe
     on node1 ha-manager crm-command arm-ha && within 120 ha_says node1 'fencing armed' && runs_on node2 100 && agree_on_writes
 ok "node2 is upgraded" || exit
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
-is "$(on node2 pvecm status)" "*Cluster version:  4*5 waits for: node1 (release 0.4.0), node3 (release 0.4.0)*" "pvecm status names the older nodes"
-same "$(new_options node2 | grep -c 'needs cluster version 5.*node1 (release 0.4.0), node3 (release 0.4.0)')" 4 "new options are refused with their names"
+is "$(on node2 pvecm status)" "*Cluster version:  5*6 waits for: node1 (release 0.5.0), node3 (release 0.5.0)*" "pvecm status names the older nodes"
+is "$(new_option node2)" "*needs cluster version 6*node1 (release 0.5.0), node3 (release 0.5.0)*" "a new option is refused with their names"
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
-on node2 sh -ec 'cd /etc/pve; cp datacenter.cfg ha/resources.cfg /run
-    sed -i "s/^ha: .*/&,reboot_wait=9/" datacenter.cfg; sed -i "s/^vm: 100$/&\n\ton-poweroff stop/" ha/resources.cfg'
-is "$(on node2 pvecm doctor)" "*'reboot_wait' in datacenter.cfg needs*'on-poweroff' of vm:100*needs*" "the doctor finds new options that were written by hand"
-on node2 ha-manager set vm:100 --delete on-poweroff
-soon 30 "*cannot revert: 'on-poweroff'*needs cluster version 5*" "a revert does not bring one back" revert_latest node2 ha/resources.cfg
-on node2 sh -ec 'cp /run/datacenter.cfg /etc/pve; cp /run/resources.cfg /etc/pve/ha'
-claim_release node1 "0.3.0 unknown"
-soon 30 "*node 'node1' runs release 0.3.0*Upgrade it to 0.4.0*" "a node that reports 0.3.0 is named, with the steps" on node2 pvecm status
-is "$(on node2 pvecm doctor)" "*node 'node1' runs release 0.3.0*" "also by the doctor"
-is "$(on node2 qm migrate 101 node1 --online 2>&1)" "*node 'node1' runs release 0.3.0*" "no VM migrates to it"
-claim_release node1 "0.4.0 unknown" && within 30 lab_says "*node1 (release 0.4.0)*" on node2 pvecm status
+ticket=$(login node1)
+same "$(ticket_status node2 "$ticket") $(ticket_status node1 "$(login node2)")" "200 200" "the releases accept each other's tickets"
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
 within 120 on node1 pvesr run 503-0; ok "an old node replicates to a new one"
 
@@ -108,48 +85,33 @@ on node2 qm create 102 --virtio0 local:0.01,format=raw > /dev/null && on node2 p
     within 120 job_copied_since node2 102-0 0 &&
     on node1 sh -ec "touch -r $replica /run/mtime; printf ! | dd of=$replica conv=notrunc,fsync status=none; touch -r /run/mtime $replica"
 on node2 sh -c 'pvesr verify 102-0; pvesr run 102-0' > /dev/null 2>&1
-soon 60 "*repair waits*upgraded*--force 1*" "a repair towards an old node waits" on node2 pvesr log 102-0
-same "$(on node1 head -c 1 $replica)" "!" "and overwrites nothing"
+is_repaired() { [ "$(on node1 cksum $replica) $(on node1 sh -c "head -c 1 ${replica%/*}/*diverged*")" = "$(on node2 cksum $replica) !" ]; }
+within 120 is_repaired; ok "a new node repairs its replica on an old one, which keeps a copy"
 
 marks=0
 fails_over node1 node2 node3 "an old master, and a new node fails"
-add_node8='/config_version:/ { $2 += 1 } 1
-    /^nodelist/ { print "node {\nname: node8\nnodeid: 8\nquorum_votes: 0\nring0_addr: 10.77.0.8\nring1_addr: 10.77.1.8\n}" }'
-on node2 sh -ec 'cd /etc/pve; awk "$0" corosync.conf > corosync.conf.new; mv corosync.conf.new corosync.conf' "$add_node8" &&
-    within 60 on node3 grep -q node8 /etc/corosync/corosync.conf
-ok "corosync.conf lists a node that is gone" || exit
-refuses_changes() {
-    local why="*'node3' is offline and may run release 0.4.0*"
-    is "$(on node2 pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9 2>&1)" "$why" "no node joins meanwhile"
-    is "$(on node2 pvecm delnode node8 2>&1)" "$why--force 1*" "and none is removed"
-    is "$(on node2 pvecm delnode node8 --force 1 --dry-run 1 2>&1)" "$why*can be removed*" "except by force, with a warning"
-}
-fails_over node2 node3 node2 "a new master, and an old node fails" refuses_changes
-on node2 pvecm delnode node8 > /dev/null 2>&1 && agree_on_writes; ok "the node is removed when the old one is back" || exit
+fails_over node2 node3 node2 "a new master, and an old node fails"
 
 before=$(processes 100 101 500)
 upgrade node1 && runs_on node1 500; ok "node1 is upgraded" || exit
-same "$(cluster_version node1) $(new_options node1 | grep -c 'First upgrade node3 (release 0.4.0)')" "4 4" "the last node holds the version back"
+is "$(cluster_version node1) $(new_option node1)" "5 *First upgrade node3 (release 0.5.0)*" "the last node holds the version back"
 upgrade node3 && agree_on_writes; ok "node3 is upgraded" || exit
-same "$(for node in $(lab_nodes); do cluster_version "$node"; done | xargs)" "5 5 5" "the cluster version has risen"
-isnt "$(new_options node1)" "*cluster version*" "new options are no longer refused"
-is "$(configuration node1)" "*reboot_wait=200*on-poweroff stop*" "and are stored"
-is "$(on node1 pvesh create /cluster/config/nodes/node9 --apiversion 1 --version 0.4.0 --link0 10.77.0.9 2>&1)" \
-    "*node 'node9' runs release 0.4.0*Upgrade it*" "a node of the release can no longer join"
+same "$(for node in $(lab_nodes); do cluster_version "$node"; done | xargs)" "6 6 6" "the cluster version has risen"
+new_option node1; is "$(configuration node1)" "*affinity negative*" "the new option is stored"
+same "$(ticket_status node3 "$ticket")" 200 "a ticket of the release still works"
+api node3 /access/ticket -X DELETE -b "PVEAuthCookie=$ticket" > /dev/null; same "$(ticket_status node3 "$ticket")" 401 "until it logs out"
+is "$(on node1 pvesh create /cluster/config/nodes/node9 --apiversion 1 --version 0.5.0 --link0 10.77.0.9 2>&1)" \
+    "*node 'node9' runs release 0.5.0*Upgrade it*" "a node of the release can no longer join"
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
 on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
 within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"
 isnt "$(on node1 pvesr log 503-0)" "*full sync*" "without a full transfer"
-within 120 on node2 pvesr run 102-0
-same "$(on node1 cksum $replica) $(on node1 sh -c "head -c 1 ${replica%/*}/*diverged*")" "$(on node2 cksum $replica) !" "the repair now keeps a copy"
 fails_over node2 node2 node3 "all are upgraded, and the master fails"
 
 before=$(processes 100 500)
-on node2 rm /var/lib/quorate/upgraded && restart_cfsd node2
-soon 60 "*node 'node2' runs release 0.4.0, which cannot take part*Upgrade it*" "a downgraded node is refused, with the remedy" on node1 pvecm status
-within 60 on node1 touch /etc/pve/by-node1 && ! on node2 touch /etc/pve/by-node2 2> /dev/null; ok "only the other nodes can write"
-within 60 on node1 jq -e '.node_status.node2 != "online"' /etc/pve/ha/manager_status; ok "HA does not count it as online"
-is "$(on node1 sh -c 'qm create 110 && qm migrate 110 node2' 2>&1)" "*node 'node2' runs release 0.4.0*" "not even a stopped VM migrates to it"
+on node2 rm /var/lib/quorate/upgraded && restart_cfsd node2 > /dev/null 2>&1
+soon 60 "*cluster of version 6*install the newer release again*" "a downgraded node does not start, and prints the remedy" on node2 pvecm status
+within 60 on node1 touch /etc/pve/by-node1; ok "the other nodes can write"
 on node2 touch /var/lib/quorate/upgraded && restart_cfsd node2 && agree_on_writes; ok "it returns when it is upgraded again"
-same "$(cluster_version node2) $(processes 100 500)" "5 $before" "the version has stayed, and no VM was restarted"
+same "$(cluster_version node2) $(processes 100 500)" "6 $before" "the version has stayed, and no VM was restarted"
 same "$(lab history --overlaps)" "" "no VM ran twice"
