@@ -93,6 +93,7 @@ test_rolling_upgrade(void)
     SimWorld *world = start_cluster(1, 3, OLD);
     SimNode *first = &world->nodes[0];
 
+    g_assert_cmpint(raise_to(first, OLD), ==, OLD);
     install(first, NEW);
     install(&world->nodes[1], NEW);
     g_assert_cmpint(replica_member_format(first->replica, 2), ==, NEW);
