@@ -9,6 +9,7 @@ create() { # VMID LUN
     on node3 qm create "$1" --memory 16 --vga none --virtio0 "$2" > /dev/null &&
         on node3 ha-manager add "vm:$1" --max_restart 0 --max_relocate 0
 }
+has_booted_again() { [ "$(n od -An -tu4 -j 4096 -N 4 $work/aaaa)" -gt 1 ]; }
 writes_to() { [ "$(n od -An -tu4 -j 8192 -N 4 "$work/$1")" -gt 0 ]; }
 home_of() { n sh -c "ls /etc/pve/nodes/*/qemu-server/$1.conf" | cut -d/ -f5; }
 waits() { lab_says "*is another disk now*" n ha-manager explain "vm:$1" && [ "$(home_of "$1")" != node3 ]; }
@@ -32,8 +33,7 @@ during 30 lab_says "" n sh -c 'ha-manager status | grep -w error; true'; ok "no 
 ! writes_to bbbb && ! writes_to dddd && ! writes_to ffff; ok "the other disks are untouched"
 is "$(run pvecm doctor)" "*VM 101 cannot start*qm disk accept 101*" "the doctor says why"
 
-value=$(counter)
-unmap 1 && map 1 aaaa && within 60 counter_exceeds "$value"; ok "a VM starts by itself when its disk is back"
+unmap 1 && map 1 aaaa && within 60 has_booted_again; ok "a VM starts by itself when its disk is back"
 advice() { n ha-manager explain "vm:$1" | grep -oE "qm (disk accept $1 virtio0 [0-9a-f]+|set $1 --virtio0 '[^']*')" | head -1; }
 n sh -c "$(advice 101)" && within 60 writes_to dddd; ok "or on the other disk after the printed command"
 on "$(home_of 102)" sh -c "$(advice 102)" > /dev/null && within 60 writes_to ffff; ok "also if the volume's name has the WWID"

@@ -36,13 +36,16 @@ bool
 guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot, const char *to,
                    GError **error)
 {
-    CopyLog log = { copy->call, "copy", q_clock_mono_ms() };
+    int64_t began_ms = q_clock_mono_ms();
+    CopyLog log = { copy->call, "copy", began_ms };
 
-    return storage_copy(copy->set, from, snapshot, to, copy->kib_s,
-                        copy->ends_with_vm ? log_while_running : copy_log_progress, &log, error)
-           || (copy->ends_with_vm && !guest_running(copy->call->vmid)
-               && q_prefix_error(error, "VM %u has exited, and could not start during the copy: ",
-                                 copy->call->vmid));
+    if (storage_copy(copy->set, from, snapshot, to, copy->kib_s,
+                     copy->ends_with_vm ? log_while_running : copy_log_progress, &log, error)) {
+        return disk_faults_confirm(copy->call, DISK_USE_COPY, began_ms, error);
+    }
+    return copy->ends_with_vm && !guest_running(copy->call->vmid)
+           && q_prefix_error(
+               error, "VM %u has exited, and could not start during the copy: ", copy->call->vmid);
 }
 
 /* ------------------------------------------------------------------ QEMU's images */

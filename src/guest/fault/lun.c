@@ -399,8 +399,13 @@ compare_opened(DiskProbe *probe, const char *key, const char *volume, DiskFault 
 
 /* A copy of the stopped VM finds out by itself whether it needs a LUN that does not respond. */
 static DiskVerdict
-report_unidentified(const char *key, const char *why, DiskFault *fault)
+report_unidentified(DiskProbe *probe, const char *key, const char *why, DiskFault *fault)
 {
+    /* The pre-start hook may map the LUN, so HA must not wait for that without a start. */
+    if (guest_get(probe->section, "hookscript") != nullptr) {
+        fault->text = g_strdup_printf("%s: %s", key, why);
+        return probe->use == DISK_USE_START ? DISK_UNSAFE : DISK_SOUND;
+    }
     fault->drive = g_strdup(key);
     fault->text = g_strdup_printf("%s: %s", key, why);
     fault->blocks = DISK_USE_START;
@@ -421,7 +426,7 @@ compare_stored(DiskProbe *probe, const char *key, const char *volume, DiskFault 
         wwid != nullptr ? iscsi_volume_current_wwids(probe->set, volume, &error) : nullptr;
 
     if (error != nullptr) {
-        return report_unidentified(key, error->message, fault);
+        return report_unidentified(probe, key, error->message, fault);
     }
     if (wwid == nullptr || scsi_wwids_contain(current, wwid)) {
         return DISK_SOUND;

@@ -7,6 +7,7 @@
 #include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
 #include "storage/core/type.h"
+#include "storage/disk_fault_record.h"
 #include "storage/volume.h"
 
 /* The checks of needs/needs.h for a real migration: the source runs those that follow from
@@ -49,6 +50,20 @@ add_blockers(GPtrArray *reasons, const GPtrArray *obstacles)
     }
 }
 
+static void
+add_disk_faults(GPtrArray *reasons, uint32_t vmid, DiskUse use)
+{
+    g_autoptr(GPtrArray) faults = disk_fault_record_list(vmid);
+
+    for (guint i = 0; i < faults->len; i++) {
+        const DiskFault *fault = faults->pdata[i];
+
+        if ((fault->blocks & use) != 0) {
+            g_ptr_array_add(reasons, g_strdup(fault->text));
+        }
+    }
+}
+
 GPtrArray *
 guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file, const char *target,
                         GuestMigrationOptions options)
@@ -65,6 +80,8 @@ guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file, 
     options.source = here;
     g_autoptr(GPtrArray) obstacles = guest_needs_check_migration(needs, there, &options);
     add_blockers(reasons, obstacles);
+    add_disk_faults(reasons, file->vmid,
+                    options.running ? DISK_USE_MIGRATION : DISK_USE_OFFLINE_MIGRATION);
     g_autoptr(GHashTable) mapped =
         guest_devices_mapped(cfs, guest_config_main(file->config), target, &error);
     if (mapped == NULL) {

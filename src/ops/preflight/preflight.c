@@ -236,6 +236,10 @@ why_no_migration(CfsClient *cfs, StorageSet *set, const HaWorld *world, GHashTab
 
     if (config != NULL && config->corruption != NULL)
         return g_strdup(config->corruption);
+    /* A VM without HA has obstacles only from disk faults. */
+    if (config != NULL && config->unmanaged
+        && ha_obstacles_at(config->obstacles, target)->migration != NULL)
+        return g_strdup(ha_obstacles_at(config->obstacles, target)->migration);
     if (target != NULL && !g_hash_table_contains(targets, target))
         g_hash_table_insert(targets, g_strdup(target), guest_node_read(cfs, set, target, true));
     if (target != NULL && guest_node_replica(g_hash_table_lookup(targets, target), vmid, &replica)

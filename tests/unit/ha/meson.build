@@ -13,6 +13,8 @@ test('ha-world', if_allowed,
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-world-cache', executable('test-ha-world-cache', 'test_world_cache.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
+test('ha-disk-faults', executable('test-ha-disk-faults', 'test_disk_faults.c', kwargs: test_build, dependencies: ha_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-protect-plan', executable('test-ha-protect-plan', 'test_protect_plan.c', 'core/cluster.c',
     kwargs: test_build, dependencies: ha_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-planned-move', executable('test-ha-planned-move', 'core/test_planned_move.c', 'core/cluster.c',
