@@ -90,7 +90,7 @@ check-hosts: deps all
 
 # Drawn operations and faults in the lab: docs/internals/torture.md.
 torture: deps all
-	@tests/torture/run $(or $(AGAINST),$(BUILD)) $(if $(SEED),--seed $(SEED)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(EVENT),--event $(EVENT))
+	@tests/torture/run $(or $(AGAINST),$(BUILD)) $(if $(SEED),--seed $(SEED)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(EVENT),--event $(EVENT)) $(if $(SLIP),--slip $(SLIP))
 
 # The long ones: hours, not minutes.
 soak: deps all

@@ -1,14 +1,17 @@
 """Draws a set-up and its rounds from a seed. A plan is JSON, and does not depend on what happens when it runs."""
 import collections
+import itertools
 import random
 
 from damage import DAMAGE, FAULTS
 from event_list import EVENTS
 from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID, LOCAL_STORAGES
 from operations import OPERATIONS
+from slip_table import SLIPS
 
 OPERATIONS_WITHIN_S = 10
-CYCLE = ("operations", "event", "operations", "predicted", "event")  # of the rounds
+CYCLE = ("operations", "event", "operations", "predicted", "event", "slips")  # of the rounds
+SLIPS_IN_ROUND = 3
 LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
 MAKES_VM = ("clone", "create", "restore_as_new")
 
@@ -128,6 +131,34 @@ def force_events(seed, wanted):
     return {"seed": seed, "setup": setup, "rounds": [[event_step(dice, *one)] for one in wanted]}
 
 
+def slip_step(dice, name, variant):
+    return {"at": 0, "slip": name, "variant": variant or dice.choice(SLIPS[name].drawn), "pick": dice.randrange(10000)}
+
+
+def slip_rounds(dice, wanted):
+    """Groups the (slip, variant or None) of WANTED. Those that can share a VM follow each other."""
+    wanted = iter(wanted)
+    while group := list(itertools.islice(wanted, SLIPS_IN_ROUND)):
+        yield [slip_step(dice, *one) for one in sorted(group, key=lambda one: SLIPS[one[0]].shares_vm)]
+
+
+def deal_slips(dice):
+    """Yields each variant of each slip before any comes again."""
+    deck = [(name, variant) for name, slip in SLIPS.items() for variant in slip.drawn]
+    while True:
+        yield from dice.sample(deck, len(deck))
+
+
+def only_slips(seed, wanted, rounds):
+    """A plan with the slips of WANTED, or else with ROUNDS of drawn ones. Slips create their VMs, so its set-up is small."""
+    dice = random.Random(seed)
+    setup = {"nodes": 3, "fencing": "--watchdog-only", "storages": ["shared", "local"], "options": {}, "clocks": False}
+    setup["vms"] = [draw_vm(dice, 0, setup) | {"storage": "shared", "ha": True, "replication": None, "tpm": False,
+                                               "agent": False}]
+    drawn = slip_rounds(dice, wanted) if wanted else itertools.islice(slip_rounds(dice, deal_slips(dice)), rounds)
+    return {"seed": seed, "setup": setup, "rounds": list(drawn)}
+
+
 def draw(seed, rounds):
     dice = random.Random(seed)
     setup = draw_setup(dice)
@@ -135,9 +166,9 @@ def draw(seed, rounds):
                                           for option in ("ha", "replication", "owned")})
     past["can_snapshot"] = [vm["vmid"] for vm in setup["vms"]
                             if vm["format"] == "qcow2" or vm["storage"] in ("btrfs", "zfs", "rbd")]
-    events = deal_events(dice, setup)
+    events, slips = deal_events(dice, setup), slip_rounds(dice, deal_slips(dice))
     kinds = {"operations": lambda: draw_round(dice, setup, past), "predicted": lambda: draw_predicted_cut(dice, setup),
-             "event": lambda: next(events)}
+             "event": lambda: next(events), "slips": lambda: next(slips)}
     drawn = [kinds[CYCLE[number % len(CYCLE)]]() for number in range(rounds)]
     return {"seed": seed, "setup": setup, "rounds": drawn}
 

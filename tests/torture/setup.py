@@ -1,4 +1,5 @@
 """Builds the cluster that a plan describes."""
+import os
 import pathlib
 import subprocess
 import time
@@ -138,11 +139,18 @@ def test_fence_devices(cluster):
     until_done(cluster.log_in)
 
 
+def clock_options(setup):
+    """A lab whose clocks stay right can use stored keys, as in tests/lab/lib.sh."""
+    if setup.get("clocks", True):
+        return ["--clocks"]
+    return ["--keys", keys] if (keys := os.environ.get("QUORATE_TEST_KEYS")) else []
+
+
 def build(world):
     cluster, setup = world.cluster, world.setup
     servers = [name for name in setup["storages"] if name not in ("shared", "local")]
     servers += ["large"] if has_large_disk(setup) else []
-    cluster.lab("up", "--nodes", setup["nodes"], setup["fencing"], "--system-disk", SYSTEM_DISK_MIB, "--clocks",
+    cluster.lab("up", "--nodes", setup["nodes"], setup["fencing"], "--system-disk", SYSTEM_DISK_MIB, *clock_options(setup),
                 "--boot-delay", 2, *(["--storage", ",".join(servers)] if servers else []), timeout=600)
     until_done(cluster.log_in)
     root = world.as_root

@@ -7,7 +7,7 @@ ENOUGH_OPERATIONS, ENOUGH_PREDICTIONS = 80, 4
 class Summary:
     def __init__(self):
         self.operations = self.succeeded = self.repeated = 0  # without those that the limited user must be refused
-        self.predicted_cuts = 0
+        self.predicted_cuts = self.slips = 0
         self.predictions = collections.Counter()  # by the reason why they are void; None: compared
         self.preflights = collections.Counter()  # likewise
 
@@ -19,6 +19,8 @@ class Summary:
         if self.operations:
             yield (f"{self.done} of {self.operations} operations succeeded ({self.done / self.operations:.0%}), "
                    f"{self.repeated} of them when repeated")
+        if self.slips:
+            yield f"{self.slips} slips made"
         for name, counts in (("predictions", self.predictions), ("preflights", self.preflights)):
             void = {why: count for why, count in counts.items() if why}
             reasons = "; ".join(f"{why}: {count}" for why, count in sorted(void.items()))

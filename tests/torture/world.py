@@ -10,6 +10,7 @@ import time
 
 import events
 import setup
+import slips
 from cluster import Cluster, Refused, Unknown
 from copies import census
 from damage import FAULTS
@@ -18,6 +19,7 @@ from notifications import Notifications
 from observers import Observers
 from operations import Act, NotPossible, is_entitled, says_outcome_is_open
 from replicas import Traffic
+from slip_table import SLIPS
 
 GIVEN_MIB = 8
 
@@ -43,6 +45,7 @@ class World:
         self.lost = set()  # nodes that stay off for now
         self.notifications = Notifications(self.cluster)
         self.event_vmids = itertools.count(FIRST_EVENT_VMID)
+        self.slip_numbers = itertools.count(1)  # for the names of their storages and jobs
         self.clean_up = contextlib.ExitStack()  # of an event, after the round's checks
         self.frozen = contextlib.ExitStack()  # file systems, which would keep the lab from being removed
         self.lock = threading.Lock()
@@ -210,6 +213,9 @@ class World:
         if "event" in steps[0]:  # it has its round to itself
             events.play(self, steps[0])
             self.log("the event has ended")
+            return
+        if "slip" in steps[0]:
+            slips.play(self, steps, SLIPS)
             return
         errors = []
 
