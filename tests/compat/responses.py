@@ -27,7 +27,8 @@ COMMAND_SECONDS = 300
 EVENTS_MIN = 5
 EVENT_LISTS = r"GET .*/(history|timeline|record|doctor|log|syslog|journal|rrddata|revisions|revisions/\{revision\})(\?.*)?"
 HA_REQUEST_ID = r"\d+\.\d+-\d+"
-GENERATED_IDS = [(r"UPID:[^/]+", "{upid}"), (r"(?<=/revisions/)\d+", "{revision}"), (r"vzdump-qemu-[^/]+", "{archive}")]
+GENERATED_IDS = [(r"UPID:[^/]+", "{upid}"), (r"(?<=/revisions/)\d+", "{revision}"), (r"vzdump-qemu-[^/]+", "{archive}"),
+                 (r"(?<=proof=)\w+", "{proof}")]
 
 
 def facts_of(place, value):

@@ -110,7 +110,7 @@ fails_over node2 node2 node3 "all are upgraded, and the master fails"
 
 before=$(processes 100 500)
 on node2 rm /var/lib/quorate/upgraded && restart_cfsd node2 > /dev/null 2>&1
-soon 60 "*cluster of version 6*install the newer release again*" "a downgraded node does not start, and prints the remedy" on node2 pvecm status
+soon 60 "*has format version 6*Install the newer release*" "a downgraded node does not start, and prints the remedy" on node2 pvecm status
 within 60 on node1 touch /etc/pve/by-node1; ok "the other nodes can write"
 on node2 touch /var/lib/quorate/upgraded && restart_cfsd node2 && agree_on_writes; ok "it returns when it is upgraded again"
 same "$(cluster_version node2) $(processes 100 500)" "6 $before" "the version has stayed, and no VM was restarted"
