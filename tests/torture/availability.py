@@ -7,7 +7,7 @@ import time
 import replicas
 import settle
 from cluster import Refused, Unknown
-from copies import copy_holders
+from copies import census, copy_holders
 from remedies import AFTER_COMMAND_S, Remedies
 from setup import until_done
 
@@ -130,6 +130,8 @@ def is_true(world, finding):
         return world.setup["options"].get("migration") == "insecure"
     if finding["check"] == "backup-age" and finding["text"].endswith(f": {world.setup['vms'][-1]['vmid']}"):
         return lacks_hourly_backup(world)
+    if finding["check"] == "diverged-data" and finding["node"] not in world.lost:
+        return any(image.vmid == finding["vmid"] and image.is_diverged for image in census(world.cluster, [finding["node"]]))
     if not world.lost:
         return False
     stranded = {vmid for vmid, reports in list(world.observers.reports.items()) if reports[-1].node in world.lost}

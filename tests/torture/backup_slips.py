@@ -4,7 +4,7 @@ from slips import SHARED_ROOT
 FILES = {"archive": "dump/*.vma*", "pack": "*/data/*/*", "index": "*/index/*", "snapshot": "*/snapshots/*"}
 # "lost" and "empty" are followed by a verification, and "unverified" is not. "reported" also requires a finding.
 DAMAGES = (*(f"{damage}_{kind}" for kind in FILES for damage in ("lost", "empty")),
-           "unverified_pack", "unverified_index", "reported_pack")
+           "unverified_pack", "unverified_index", "reported_index")
 
 
 def add_backup_storage(run, is_restic):

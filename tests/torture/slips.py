@@ -270,7 +270,7 @@ class SlipRun(EventRun):
 
     def back_up(self, vm, storage, earlier=()):
         """Returns whether it has succeeded. EARLIER: the storage's backups that the account has given up."""
-        if not self.attempt(vm.node, "vzdump", vm.vmid, "--storage", storage, "--remove", 0, "--lockwait", 1):
+        if not self.attempt(vm.node, "vzdump", vm.vmid, "--storage", storage, "--prune-backups", "keep-all=1"):
             return False
         if not self.note_backups(vm, storage, earlier):
             self.fail(BACKUPS, f"the backup of VM {vm.vmid} has succeeded, and {storage} lists no new one")

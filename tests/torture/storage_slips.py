@@ -282,7 +282,7 @@ class Target:
 
     def add_lun(self, disk):
         self.tgtadm("logicalunit", "new", "-l", 1, "-b", f"{SHARED_ROOT}/{disk}")
-        self.tgtadm("logicalunit", "update", "-l", 1, "-P", f"scsi_id={disk}")
+        self.tgtadm("logicalunit", "update", "-l", 1, "-P", f"scsi_id={disk.encode().hex()}")
 
     def renumber(self, disk):
         self.tgtadm("logicalunit", "delete", "-l", 1)
