@@ -5,6 +5,7 @@
 #include "backup/identity.h"
 #include "backup/sha256.h"
 #include "storage/core/prune.h"
+#include "storage/medium.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
 #include "sys/process.h"
@@ -23,6 +24,7 @@ open_storage(JsonObject *request, bool activate, char **directory, GError **erro
         storage_set_parse(q_json_string(request, "storage-cfg", NULL), node);
     Storage *storage = storage_get(set, q_json_string(request, "storage", ""), error);
 
+    storage_set_expect(set, q_json_string(request, "storage-media", NULL));
     if (storage == NULL || (activate && !storage_activate(storage, error))) {
         return NULL;
     }

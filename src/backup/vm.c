@@ -12,6 +12,7 @@
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "storage/files.h"
+#include "storage/medium.h"
 #include "storage/plugin.h"
 #include "storage/restic/store.h"
 #include "sys/clock.h"
@@ -166,6 +167,7 @@ describe_target(Backup *backup, GError **error)
     } else if (storage != NULL) {
         json_object_set_string_member(backup->target, "storage", storage);
         json_object_set_string_member(backup->target, "storage-cfg", text);
+        q_json_set_optional(backup->target, "storage-media", storage_set_media(backup->set));
         choose_format(backup, storage);
     } else {
         json_object_set_string_member(backup->target, "dumpdir",

@@ -1,6 +1,7 @@
 /* Storages. None is activated: that would mount and log in while the old cluster still runs. */
 #include <string.h>
 #include "import/check.h"
+#include "storage/mark.h"
 #include "storage/types.h"
 
 #define STORAGE_FILE "storage.cfg"
@@ -72,6 +73,17 @@ import_storage_is_present(const ImportCheck *check, const char *id)
            && storage_section_is_on(section, check->node) && g_file_test(path, G_FILE_TEST_IS_DIR);
 }
 
+static bool
+stays_unmarked(const ImportCheck *check, const char *id)
+{
+    g_autoptr(JsonObject) nothing = json_object_new();
+    MediumVerdict verdict = MEDIUM_NEW;
+
+    return storage_mark_judge(storage_config_find(check->storages, id, NULL), nothing, check->node,
+                              &verdict, NULL)
+           && verdict == MEDIUM_UNPROVEN;
+}
+
 static void
 check_storage(const ImportCheck *check, const char *id)
 {
@@ -84,6 +96,11 @@ check_storage(const ImportCheck *check, const char *id)
     } else if (loss != NULL) {
         import_report_add(check->report, IMPORT_CHANGES, STORAGE_FILE, "%s; save its content first",
                           loss);
+    } else if (import_storage_is_present(check, id) && stays_unmarked(check, id)) {
+        import_report_add(check->report, IMPORT_UNCHECKED, STORAGE_FILE,
+                          "storage '%s' (%s): its directory is empty and not a mount point; mount "
+                          "its file system, or after the import run: pvesm adopt %s",
+                          id, type, id);
     } else if (import_storage_is_present(check, id)) {
         import_report_add(check->report, IMPORT_WORKS, STORAGE_FILE,
                           "storage '%s' (%s): its directory exists on this node", id, type);

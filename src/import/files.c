@@ -37,6 +37,8 @@ static const FileNote dropped[] = {
       "ha/grace_ended replica-verification/* sdn/.applying priv/cluster-shutdown.json" },
     /* An outdated ancestry would rank an old copy above disks that were written since. */
     { "ha/branches/*" },
+    /* The new hosts have other system disks. Each marks the storages that it finds. */
+    { "priv/storage-media" },
     { "witness.cfg", "not imported; set the witness up again with 'pvecm qdevice setup'" },
 };
 

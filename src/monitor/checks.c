@@ -3,14 +3,17 @@
 #include <string.h>
 #include "base/plural.h"
 #include "cluster/corosync_conf.h"
+#include "monitor/doctor_media.h"
 #include "storage/state.h"
+#include "storage/state_medium.h"
 
 enum { STORAGE_LOST_MS = 30 * 1000, LINK_DOWN_MS = 30 * 1000, DAY_S = 24 * 3600 };
 
 /* ------------------------------------------------------------------ storages */
 
 static void
-add_lost_storage(NotifyFindings *findings, const char *node, const char *id, const char *why)
+add_lost_storage(NotifyFindings *findings, const char *node, const char *id, const char *why,
+                 MediumVerdict verdict)
 {
     g_autofree char *key = g_strdup_printf("storage/%s/%s", node, id);
     g_autofree char *title = g_strdup_printf("Storage '%s' is offline on node '%s'", id, node);
@@ -21,6 +24,9 @@ add_lost_storage(NotifyFindings *findings, const char *node, const char *id, con
     NotifyEvent *event = notify_event_new("storage", node, NOTIFY_ERROR, title, body);
 
     notify_event_set_field(event, "storage", id);
+    if (medium_verdict_refuses(verdict)) {
+        notify_event_set_field(event, MONITOR_MEDIUM_FIELD, medium_verdict_name(verdict));
+    }
     notify_findings_add(findings, key, STORAGE_LOST_MS, 0, event, end);
 }
 
@@ -43,7 +49,8 @@ monitor_check_storages(const MonitorCluster *cluster, NotifyFindings *findings)
             g_autoptr(GError) why = NULL;
 
             if (!storage_state_check(states, node->name, id->data, &why)) {
-                add_lost_storage(findings, node->name, id->data, why->message);
+                add_lost_storage(findings, node->name, id->data, why->message,
+                                 storage_state_medium(states, id->data));
             } else if (strcmp(state, "unknown") == 0) {
                 notify_findings_unknown(findings, key); /* its monitor has just restarted */
             }

@@ -23,6 +23,7 @@
 #include "monitor/doctor_host.h"
 #include "monitor/doctor_keys.h"
 #include "monitor/doctor_links.h"
+#include "monitor/doctor_media.h"
 #include "monitor/doctor_network.h"
 #include "monitor/doctor_ports.h"
 #include "monitor/doctor_records.h"
@@ -142,6 +143,10 @@ check_conditions(Doctor *doctor)
     }
     for (guint i = 0; i < findings->present->len; i++) {
         const NotifyEvent *event = notify_findings_event(findings, i);
+
+        if (notify_event_field(event, MONITOR_MEDIUM_FIELD) != NULL) {
+            continue;
+        }
         const char *condition = notify_event_field(event, "condition");
         const char *check = condition != NULL ? condition : notify_event_field(event, "type");
         const char *vmid = notify_event_field(event, "vmid");
@@ -730,6 +735,7 @@ monitor_doctor_then(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doct
     doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
     doctor_check_storage_links(&doctor);
+    doctor_check_media(&doctor);
     doctor_check_network(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "needs/apart.h"
 #include "needs/needs_priv.h"
 #include "guest/core/cpu_features.h"
 #include "guest/core/volumes.h"
@@ -199,6 +200,8 @@ check_host(const Check *check)
         }
     }
     g_ptr_array_extend_and_steal(check->obstacles, found);
+    guest_needs_check_apart(check->obstacles, check->needs, check->target,
+                            check->options->source->name);
 }
 
 /* A VM with the model `host` starts on any node, but runs with the features of its present one. */

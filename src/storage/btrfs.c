@@ -614,6 +614,7 @@ btrfs_names(const QSection *section, const char *name, GPtrArray *names)
 /* clang-format off */
 const StoragePlugin storage_btrfs = {
     .type = "btrfs",
+    .attach = storage_folder_attach,
     .activate = btrfs_activate,
     .status = storage_folder_status,
     .list = btrfs_list,

@@ -509,6 +509,7 @@ dir_free(const QSection *section, const char *name, GError **error)
 /* clang-format off */
 const StoragePlugin storage_dir = {
     .type = "dir",
+    .attach = storage_folder_attach,
     .activate = storage_folder_activate,
     .status = storage_folder_status,
     .list = dir_list,

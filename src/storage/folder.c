@@ -152,16 +152,36 @@ make_directory(const char *root, const char *path, GError **error)
 }
 
 bool
+storage_folder_attach(const QSection *section, GError **error)
+{
+    g_autofree char *path = storage_section_path(section);
+
+    if (path == NULL || path[0] != '/') {
+        return q_set_error(error, Q_ERROR_INVALID, "has no path");
+    }
+    return storage_section_check_folders(section, error) && check_mounted(section, path, error);
+}
+
+bool
+storage_folder_responds(const char *path, GError **error)
+{
+    Look *found = look(path, error);
+
+    if (found == NULL) {
+        return false;
+    }
+    look_free(found);
+    return true;
+}
+
+bool
 storage_folder_activate(const QSection *section, GError **error)
 {
     g_autofree char *path = storage_section_path(section);
     g_autofree char *root = storage_untrusted_root(section);
     bool old = q_section_get_bool(section, "mkdir", true);
 
-    if (path == NULL || path[0] != '/') {
-        return q_set_error(error, Q_ERROR_INVALID, "has no path");
-    }
-    if (!storage_section_check_folders(section, error) || !check_mounted(section, path, error)) {
+    if (!storage_folder_attach(section, error)) {
         return false;
     }
     g_autoptr(GError) missing = NULL;

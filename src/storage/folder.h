@@ -10,6 +10,11 @@ bool storage_folder_is_mounted(const char *path);
 /** storage_folder_mount: (transfer full) (nullable): source and type of the top mount at @path */
 char **storage_folder_mount(const char *path);
 
+/** storage_folder_attach: checks the definition, and the mount that `is_mountpoint` demands. */
+bool storage_folder_attach(const QSection *section, GError **error);
+/** storage_folder_responds: whether the directory exists and its server responds */
+bool storage_folder_responds(const char *path, GError **error);
+
 /** storage_folder_activate: makes what `create-base-path` and `create-subdirs` say; refuses a path
  *  that `is_mountpoint` wants mounted and is not. */
 bool storage_folder_activate(const QSection *section, GError **error);

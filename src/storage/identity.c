@@ -6,6 +6,7 @@
 #include "storage/core/type.h"
 #include "storage/deadline.h"
 #include "storage/dir_priv.h"
+#include "storage/medium.h"
 
 enum { BATCH_MS = 5000, BATCH_VOLUMES = 64 };
 
@@ -298,7 +299,9 @@ volume_is_shared(VolumeResolver *resolver, const char *volid)
         const Storage *storage = storage_get(resolver->set, ids->pdata[i], NULL);
         g_autofree char *there = g_strconcat(ids->pdata[i], name, NULL);
 
-        if (storage != NULL && storage_is_shared(storage)
+        if (storage != NULL
+            && (storage_is_shared(storage)
+                || storage_is_same_on(resolver->set, there, storage_set_node(resolver->set), NULL))
             && volume_identity_overlaps(volume_resolve(resolver, volid),
                                         volume_resolve(resolver, there))) {
             return true;

@@ -2,6 +2,7 @@ libnfs_dep = dependency('libnfs')
 storage = static_library('storage',
   'partial.c',
   'lvm_space.c', 'zero.c',
+  'mark.c', 'medium.c',
   'confined_images.c', 'handle.c', 'backing.c', 'open.c', 'open_volume.c', 'outside_links.c',
   'fork.c', 'raw_ranges.c', 'zfspool_fork.c',
   'btrfs_changes.c', 'changes.c', 'lvm_undo.c', 'zfspool_changes.c', 'zfspool_holes.c', 'stage.c', 'zfspool_first.c', 'zfspool_holds.c',

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "rpc/frame.h"
 #include "storage/core/health.h"
+#include "storage/core/media.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"
 #include "storage/probe.h"
@@ -48,6 +49,11 @@ typedef struct {
     bool is_full;
     bool is_read_only;   /* it can be read, also if it is lost for the disks of VMs */
     bool rejects_writes; /* with an error, since the last good probe; a slow write does not count */
+    bool is_shared;
+    char *media;           /* its line of STORAGE_MEDIA_FILE, or "" */
+    bool has_old_media;    /* the present probe was given an earlier line */
+    bool wants_record;     /* the last probe's row is not recorded yet */
+    MediumVerdict verdict; /* of the last probe */
 } Watched;
 
 struct StorageMonitor {
@@ -58,6 +64,9 @@ struct StorageMonitor {
     int64_t next_tell_ms, tick_ms;
     bool told;    /* the last one got there */
     char *warned; /* what is wrong with storage.cfg, as logged */
+    /* storage.cfg is read first, so the media are never older than the storages. */
+    char *config, *media;
+    uint64_t config_version, media_version;
 };
 
 static void
@@ -75,6 +84,7 @@ watched_free(gpointer data)
     g_free(watched->text);
     g_free(watched->path);
     g_free(watched->why);
+    g_free(watched->media);
     g_free(watched);
 }
 
@@ -84,6 +94,25 @@ static void
 on_told(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
     ((StorageMonitor *)data)->told = ok != NULL;
+}
+
+static void
+add_medium(JsonObject *state, const Watched *watched)
+{
+    g_autoptr(JsonObject) entry = storage_media_entry(watched->media, watched->id);
+    g_autoptr(GPtrArray) apart = storage_media_nodes(entry);
+
+    if (watched->verdict > MEDIUM_NEW) {
+        json_object_set_string_member(state, "medium", medium_verdict_name(watched->verdict));
+    }
+    for (guint i = apart->len; i-- > 0;) {
+        if (!storage_media_differ(entry, cfs_client_node(watched->monitor->cfs), apart->pdata[i])) {
+            g_ptr_array_remove_index(apart, i);
+        }
+    }
+    if (watched->is_shared && apart->len > 0) {
+        json_object_set_array_member(state, "apart", q_json_strings(apart));
+    }
 }
 
 static JsonObject *
@@ -103,6 +132,7 @@ state_json(const Watched *watched)
     if (watched->why != NULL) {
         json_object_set_string_member(state, "error", watched->why);
     }
+    add_medium(state, watched);
     return state;
 }
 
@@ -270,12 +300,56 @@ note_access(Watched *watched, JsonObject *answer)
     watched->monitor->next_tell_ms = 0;
 }
 
+/* If the update fails, the next probe reports the row again. */
+static void
+record_row(const Watched *watched, JsonObject *row)
+{
+    const StorageMonitor *monitor = watched->monitor;
+    g_autofree char *text =
+        storage_media_with_row(monitor->media, watched->id, cfs_client_node(monitor->cfs), row);
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_if_version(txn, "storage.cfg", monitor->config_version);
+    cfs_txn_if_version(txn, STORAGE_MEDIA_FILE, monitor->media_version);
+    cfs_txn_write(txn, STORAGE_MEDIA_FILE, text);
+    cfs_client_send(monitor->cfs, "update", cfs_txn_arguments(txn), on_logged, NULL);
+}
+
+/* @answer: (nullable): NULL if the probe had no result in time */
+static void
+note_medium(Watched *watched, JsonObject *answer)
+{
+    MediumVerdict verdict =
+        medium_verdict_parse(answer != NULL ? q_json_string(answer, "medium", "") : "");
+    JsonObject *row = answer != NULL ? q_json_object(answer, "row") : NULL;
+
+    /* The storage has responded all the time, so one good probe ends its loss. */
+    if (medium_verdict_refuses(watched->verdict) && answer != NULL
+        && q_json_bool(answer, "active", false)) {
+        storage_health_note(&watched->health, STORAGE_PROBE_OK, q_clock_wall_s());
+    }
+    if (MAX(verdict, MEDIUM_NEW) != MAX(watched->verdict, MEDIUM_NEW)) {
+        watched->monitor->next_tell_ms = 0;
+    }
+    watched->verdict = verdict;
+    watched->wants_record = row != NULL;
+    if (row != NULL && !watched->has_old_media) {
+        record_row(watched, row);
+    }
+}
+
 static void
 note_answer(Watched *watched, JsonObject *answer)
 {
     int64_t took_ms = q_clock_mono_ms() - watched->started_ms;
 
     watched->is_probing = false;
+    if (watched->has_old_media && answer != NULL
+        && medium_verdict_refuses(medium_verdict_parse(q_json_string(answer, "medium", "")))) {
+        watched->next_ms = 0;
+        return;
+    }
+    note_medium(watched, answer);
     note_access(watched, answer);
     if (watched->missed > 0) {
         watched->next_ms = 0;
@@ -370,7 +444,8 @@ spawn_helper(Watched *watched, const char *mode, GError **error)
         return false;
     }
     /* Sections are shorter than a pipe's buffer: this does not wait. */
-    if (write(in, watched->text, strlen(watched->text)) < 0) {
+    if (write(in, watched->text, strlen(watched->text) + 1) < 0
+        || write(in, watched->media, strlen(watched->media)) < 0) {
         q_warn("cannot probe storage '%s': %s", watched->id, g_strerror(errno));
     }
     close(in);
@@ -399,8 +474,12 @@ start(Watched *watched, int64_t now_ms)
     watched->started_ms = now_ms;
     watched->next_ms = now_ms + STORAGE_PROBE_EVERY_MS;
     watched->missed = 0;
+    watched->has_old_media = false;
     if (watched->pid != 0) {
-        send(watched->out, mode, strlen(mode) + 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+        g_autoptr(GString) request = g_string_new_len(mode, strlen(mode) + 1);
+
+        g_string_append(request, watched->media);
+        send(watched->out, request->str, request->len, MSG_DONTWAIT | MSG_NOSIGNAL);
     } else if (!spawn_helper(watched, mode, &error)) {
         q_warn("cannot probe storage '%s': %s", watched->id, error->message);
         return;
@@ -425,6 +504,7 @@ look(Watched *watched, int64_t now_ms)
         watched->missed++;
         if (watched->missed > 1) {
             note_access(watched, NULL);
+            note_medium(watched, NULL);
         }
         note_no_result(watched, why);
     }
@@ -471,12 +551,28 @@ probe_text(const StorageConfig *config, const QSection *section)
 }
 
 static void
+update_media(Watched *watched)
+{
+    g_autoptr(JsonObject) entry = storage_media_entry(watched->monitor->media, watched->id);
+    g_autofree char *line = storage_media_with("", watched->id, entry);
+    bool has_changed = g_strcmp0(line, watched->media) != 0;
+
+    if (has_changed || watched->wants_record) {
+        watched->next_ms = 0;
+    }
+    watched->has_old_media |= has_changed;
+    g_free(watched->media);
+    watched->media = g_steal_pointer(&line);
+}
+
+static void
 watch(StorageMonitor *monitor, const StorageConfig *config, const QSection *section)
 {
     Watched *watched = g_hash_table_lookup(monitor->watched, q_section_id(section));
     g_autofree char *text = probe_text(config, section);
 
     if (watched != NULL && !watched->gone && strcmp(watched->text, text) == 0) {
+        update_media(watched);
         return;
     }
     if (watched == NULL) {
@@ -488,6 +584,9 @@ watch(StorageMonitor *monitor, const StorageConfig *config, const QSection *sect
     /* Changed: what was known of it may be of another server. */
     watched->health = (StorageHealth){ STORAGE_UNKNOWN };
     watched->delayed_since_ms = 0;
+    update_media(watched);
+    watched->has_old_media = true;
+    watched->is_shared = storage_section_is_shared(section);
     watched->has_server = storage_section_is_shared(section)
                           && !storage_type_is_host_directory(storage_type_of(section));
     g_free(watched->path);
@@ -556,13 +655,32 @@ adopt(StorageMonitor *monitor, const char *text)
 }
 
 static void
-on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+on_media(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
+    StorageMonitor *monitor = data;
     g_autofree char *text = cfs_json_content(ok);
 
-    if (ok != NULL || g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        adopt(data, text);
+    if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        return;
     }
+    g_free(monitor->media);
+    monitor->media = g_strdup(text != NULL ? text : "");
+    monitor->media_version = ok != NULL ? q_json_int(ok, "version", 0) : CFS_ABSENT;
+    adopt(monitor, monitor->config);
+}
+
+static void
+on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    StorageMonitor *monitor = data;
+
+    if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        return;
+    }
+    g_free(monitor->config);
+    monitor->config = cfs_json_content(ok);
+    monitor->config_version = ok != NULL ? q_json_int(ok, "version", 0) : CFS_ABSENT;
+    cfs_client_send(client, "get", q_json_with_string("path", STORAGE_MEDIA_FILE), on_media, data);
 }
 
 static void
@@ -583,7 +701,7 @@ on_connected(CfsClient *client, gpointer data)
 StorageMonitor *
 storage_monitor_new(const char *program, const char *const *helper)
 {
-    static const char *const prefixes[] = { "storage.cfg", NULL };
+    static const char *const prefixes[] = { "storage.cfg", STORAGE_MEDIA_FILE, NULL };
     StorageMonitor *monitor = g_new0(StorageMonitor, 1);
 
     monitor->helper = helper;
@@ -603,6 +721,8 @@ storage_monitor_free(StorageMonitor *monitor)
         cfs_client_free(monitor->cfs);
         g_hash_table_unref(monitor->watched);
         g_free(monitor->warned);
+        g_free(monitor->config);
+        g_free(monitor->media);
         g_free(monitor);
     }
 }

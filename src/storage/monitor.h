@@ -11,6 +11,10 @@
  * and read from there by everybody else: commands, the web page, the HA manager. Nobody asks a
  * storage for its state.
  *
+ * "medium" is the verdict on a file storage's medium, unless that is the expected one
+ * (core/media.h). "apart" lists the nodes on which a shared storage is another medium than here.
+ * The monitor also records a medium that a probe has marked.
+ *
  * With "read-only":true a storage can be read. Such a one is "lost" only if it holds disks of VMs.
  */
 typedef struct StorageMonitor StorageMonitor;

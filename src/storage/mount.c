@@ -144,29 +144,29 @@ check_source(const QSection *section, const char *path, GError **error)
 }
 
 static bool
-activate(const QSection *section, bool (*mount_it)(const QSection *, GError **), GError **error)
+attach(const QSection *section, bool (*mount_it)(const QSection *, GError **), GError **error)
 {
     g_autofree char *path = storage_section_path(section);
 
     return (storage_folder_is_mounted(path) || mount_it(section, error))
-           && check_source(section, path, error) && storage_folder_activate(section, error);
+           && check_source(section, path, error) && storage_folder_responds(path, error);
 }
 
 static bool
-cifs_activate(const QSection *section, GError **error)
+cifs_attach(const QSection *section, GError **error)
 {
-    return activate(section, mount_cifs, error);
+    return attach(section, mount_cifs, error);
 }
 
 /* The mount of a ceph-fuse that has died stays, and fails each access with ENOTCONN. One that Ceph
  * has blocklisted says that its root does not exist; its own way to reconnect can hang. */
 static bool
-cephfs_activate(const QSection *section, GError **error)
+cephfs_attach(const QSection *section, GError **error)
 {
     g_autofree char *path = storage_section_path(section);
     g_autoptr(GError) cause = NULL;
 
-    if (activate(section, mount_cephfs, &cause)) {
+    if (attach(section, mount_cephfs, &cause)) {
         return true;
     }
     /* After a timeout, stat() could block. */
@@ -176,7 +176,7 @@ cephfs_activate(const QSection *section, GError **error)
                          && cause->code != Q_ERROR_TIMEOUT && storage_folder_is_mounted(path)
                          && stat(path, &(struct stat){ 0 }) < 0 && errno == ENOENT);
     if (is_broken && umount2(path, MNT_DETACH) == 0) {
-        return activate(section, mount_cephfs, error);
+        return attach(section, mount_cephfs, error);
     }
     return q_propagate_error(error, &cause);
 }
@@ -278,7 +278,8 @@ storage_cifs_shares(const char *server, const char *user, const char *password, 
 /* clang-format off */
 const StoragePlugin storage_cifs = {
     .type = "cifs",
-    .activate = cifs_activate,
+    .attach = cifs_attach,
+    .activate = storage_folder_activate,
     .status = mount_status,
     .list = dir_list,
     .path = dir_path,
@@ -300,7 +301,8 @@ const StoragePlugin storage_cifs = {
 
 const StoragePlugin storage_cephfs = {
     .type = "cephfs",
-    .activate = cephfs_activate,
+    .attach = cephfs_attach,
+    .activate = storage_folder_activate,
     .status = mount_status,
     .list = dir_list,
     .path = dir_path,

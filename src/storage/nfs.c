@@ -61,15 +61,19 @@ make_folders(const QSection *section, GError **error)
 }
 
 static bool
-nfs_activate(const QSection *section, GError **error)
+nfs_attach(const QSection *section, GError **error)
 {
     g_autofree char *path = storage_section_path(section);
 
-    if (files_by_nfs(section)) {
-        return make_folders(section, error);
-    }
-    return (storage_folder_is_mounted(path) || mount_export(section, path, error))
-           && storage_folder_activate(section, error);
+    return files_by_nfs(section) || storage_folder_is_mounted(path)
+           || mount_export(section, path, error);
+}
+
+static bool
+nfs_activate(const QSection *section, GError **error)
+{
+    return files_by_nfs(section) ? make_folders(section, error)
+                                 : storage_folder_activate(section, error);
 }
 
 static void
@@ -116,6 +120,7 @@ nfs_names(const QSection *section, const char *name, GPtrArray *names)
 /* clang-format off */
 const StoragePlugin storage_nfs = {
     .type = "nfs",
+    .attach = nfs_attach,
     .activate = nfs_activate,
     .status = nfs_status,
     .list = dir_list,

@@ -33,6 +33,9 @@ typedef struct {
 typedef struct {
     const char *type;
 
+    /** attach: of file types: makes the directory reachable and creates nothing in it, so that its
+     *  mark can be checked before activate(). */
+    bool (*attach)(const QSection *section, GError **error);
     bool (*activate)(const QSection *section, GError **error);
     void (*status)(const QSection *section, StorageStatus *status);
 

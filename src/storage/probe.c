@@ -8,9 +8,12 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "storage/command.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"
 #include "storage/files.h"
+#include "storage/mark.h"
+#include "storage/medium.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
 
@@ -30,8 +33,9 @@ storage_section_text(const QSection *section)
     return g_string_free(text, FALSE);
 }
 
+/* @media: (out) (nullable): the text after the first NUL; borrowed from the result */
 static char *
-read_input(void)
+read_input(const char **media)
 {
     char *text = g_malloc0(SECTION_MAX_BYTES + 1);
     size_t length = 0;
@@ -40,6 +44,7 @@ read_input(void)
                       && (got = read(STDIN_FILENO, text + length, SECTION_MAX_BYTES - length)) > 0;
          length += got) {
     }
+    *media = strlen(text) < length ? text + strlen(text) + 1 : NULL;
     return text;
 }
 
@@ -172,9 +177,52 @@ activate(Storage *storage, GError **error)
            || storage_activate(storage, error);
 }
 
+/* A volume group's UUID serves as its mark, but only to check the option `shared`. Hosts that were
+ * cloned from one image have the same UUID, so only a group on a LUN counts as signed. */
+static JsonObject *
+group_row(const QSection *section)
+{
+    g_autoptr(JsonArray) groups =
+        storage_lvm_report("vgs", "vg", "vg_uuid", q_section_get(section, "vgname", ""), NULL);
+    const char *uuid = groups != NULL && json_array_get_length(groups) == 1
+                           ? q_json_string(json_array_get_object_element(groups, 0), "vg_uuid", "")
+                           : "";
+
+    if (*uuid == '\0') {
+        return NULL;
+    }
+    JsonObject *row = q_json_with_string("id", uuid);
+    json_object_set_boolean_member(row, "signed", q_section_get(section, "base", NULL) != NULL);
+    return row;
+}
+
+/* Marks a medium that is new, and reports this node's row if that has changed. */
+static void
+add_row(Storage *storage, const char *node, const char *mode, JsonObject *answer)
+{
+    const char *media = storage_set_media(storage_set_of(storage));
+    const QSection *section = storage_section(storage);
+
+    if (media == NULL) {
+        return;
+    }
+    g_autoptr(JsonObject) entry = storage_media_entry(media, storage_id(storage));
+    JsonObject *before = storage_media_row(entry, node);
+    MarkAction action = mode != NULL ? MARK_WRITE : MARK_READ;
+    g_autoptr(JsonObject) row = NULL;
+    if (storage_takes_mark(section)) {
+        row = storage_mark_row(section, entry, node, action, NULL);
+    } else if (strcmp(storage_type(storage), "lvm") == 0 && (mode != NULL || before == NULL)) {
+        row = group_row(section);
+    }
+    if (row != NULL && (before == NULL || !json_object_equal(before, row))) {
+        json_object_set_object_member(answer, "row", g_steal_pointer(&row));
+    }
+}
+
 /* Returns: whether this process can probe again */
 static bool
-probe(const char *text, const char *mode)
+probe(const char *text, const char *media, const char *mode)
 {
     g_autofree char *node = q_node_name();
     g_autoptr(StorageSet) set = storage_set_parse(text, node);
@@ -183,11 +231,19 @@ probe(const char *text, const char *mode)
     StorageStatus status = { 0 };
     Storage *storage = find_probed(set, &error);
 
+    storage_set_expect(set, media);
     if (storage != NULL && activate(storage, &error)) {
         storage_status(storage, &status);
+        if (status.active) {
+            add_row(storage, node, mode, answer);
+        }
         if (status.active && mode != NULL && storage_has_content(storage, "images")) {
             status.active = check_access(storage, mode, answer, &error);
         }
+    }
+    if (storage != NULL) {
+        json_object_set_string_member(answer, "medium",
+                                      medium_verdict_name(storage_last_verdict(storage)));
     }
     json_object_set_boolean_member(answer, "active", status.active);
     json_object_set_int_member(answer, "total", status.total_bytes);
@@ -216,11 +272,15 @@ probe(const char *text, const char *mode)
 int
 storage_probe_main(const char *mode)
 {
-    g_autofree char *text = read_input();
-    char request[16] = "";
+    const char *media = NULL;
+    g_autofree char *text = read_input(&media);
+    g_autofree char *request = g_malloc(SECTION_MAX_BYTES + 1);
 
-    while (probe(text, mode) && recv(STDOUT_FILENO, request, sizeof request - 1, 0) > 0) {
+    for (ssize_t got; probe(text, media, mode)
+                      && (got = recv(STDOUT_FILENO, request, SECTION_MAX_BYTES, 0)) > 0;) {
+        request[got] = '\0';
         mode = request[0] != '\0' ? request : NULL;
+        media = media != NULL ? request + MIN(strlen(request) + 1, (size_t)got) : NULL;
     }
     return 0;
 }

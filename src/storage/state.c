@@ -1,6 +1,7 @@
 #include "storage/state.h"
 #include <string.h>
 #include "storage/monitor.h"
+#include "storage/state_medium.h"
 #include "sys/clock.h"
 
 #define STALE_S 60 /* a monitor that lives speaks every 30 s */
@@ -54,6 +55,14 @@ storage_state_check_readable(JsonObject *states, const char *node, const char *i
            || storage_state_check(states, node, id, error);
 }
 
+MediumVerdict
+storage_state_medium(JsonObject *states, const char *id)
+{
+    JsonObject *state = states != NULL ? q_json_object(states, id) : NULL;
+
+    return medium_verdict_parse(state != NULL ? q_json_string(state, "medium", "") : "");
+}
+
 char *
 storage_states_lost(const char *text, int64_t now_s)
 {
@@ -71,6 +80,11 @@ storage_states_lost(const char *text, int64_t now_s)
                                    q_json_bool(state, "read-only", false) ? STORAGE_READABLE_MARK
                                                                           : "",
                                    (char *)id->data, lasts_s >= GONE_S ? STORAGE_GONE_MARK : "");
+        }
+        JsonArray *apart = q_json_array(state, "apart");
+        for (guint i = 0; apart != NULL && i < json_array_get_length(apart); i++) {
+            g_string_append_printf(lost, "%s" STORAGE_APART_MARK "%s@%s", lost->len > 0 ? " " : "",
+                                   (char *)id->data, q_json_string_at(apart, i));
         }
     }
     return g_string_free(lost, FALSE);

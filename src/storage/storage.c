@@ -1,6 +1,7 @@
 #include "storage/storage.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "cfs/client/queries.h"
 #include "storage/base.h"
 #include "storage/core/ability.h"
 #include "storage/core/type.h"
@@ -9,6 +10,8 @@
 #include "storage/handle.h"
 #include "storage/lock.h"
 #include "storage/lvm_space.h"
+#include "storage/mark.h"
+#include "storage/medium.h"
 #include "storage/move_note.h"
 #include "storage/open_volume.h"
 #include "storage/plugin.h"
@@ -17,6 +20,7 @@
 #include "storage/restic/backups.h"
 #include "storage/stage.h"
 #include "storage/state.h"
+#include "storage/state_medium.h"
 #include "storage/types.h"
 
 #define LOOK_MS 5000
@@ -28,6 +32,7 @@ struct Storage {
     char *id;
     const QSection *section; /* borrowed from the set's configuration */
     const StoragePlugin *plugin;
+    MediumVerdict verdict; /* of the latest activation */
 };
 
 struct StorageSet {
@@ -35,6 +40,7 @@ struct StorageSet {
     char *node;
     GHashTable *open;   /* id -> Storage */
     JsonObject *states; /* what this node's monitor says, or NULL */
+    char *media;        /* the text of STORAGE_MEDIA_FILE; NULL: any medium is accepted */
 };
 
 static bool
@@ -69,10 +75,37 @@ storage_set_read(CfsClient *cfs, GError **error)
         g_propagate_error(error, g_steal_pointer(&missing));
         return NULL;
     }
+    /* An unprivileged process cannot read this file. It relies on the monitor's states. */
+    g_autoptr(GError) unreadable = NULL;
+    g_autofree char *media = cfs_read_or_empty(cfs, STORAGE_MEDIA_FILE, NULL, &unreadable);
+    if (media == NULL && unreadable->code != Q_ERROR_DENIED) {
+        g_propagate_error(error, g_steal_pointer(&unreadable));
+        return NULL;
+    }
     storage_remember_config(text);
     StorageSet *set = storage_set_parse(text, cfs_client_node(cfs));
     set->states = storage_states_read(cfs, set->node);
+    set->media = g_steal_pointer(&media);
     return set;
+}
+
+void
+storage_set_expect(StorageSet *set, const char *text)
+{
+    g_free(set->media);
+    set->media = g_strdup(text);
+}
+
+const char *
+storage_set_node(const StorageSet *set)
+{
+    return set->node;
+}
+
+const char *
+storage_set_media(const StorageSet *set)
+{
+    return set->media;
 }
 
 StorageSet *
@@ -93,6 +126,7 @@ storage_set_free(StorageSet *set)
         g_hash_table_unref(set->open);
         storage_config_free(set->config);
         g_clear_pointer(&set->states, json_object_unref);
+        g_free(set->media);
         g_free(set->node);
         g_free(set);
     }
@@ -290,21 +324,73 @@ storage_open_base(Storage *storage, GError **error)
     return NULL;
 }
 
+MediumVerdict
+storage_last_verdict(const Storage *storage)
+{
+    return storage->verdict;
+}
+
+MediumVerdict
+storage_known_verdict(const Storage *storage)
+{
+    return storage_state_medium(storage->set->states, storage->id);
+}
+
+/* Makes a file storage reachable, and refuses a medium that is not the storage's (S63). */
+static bool
+attach(Storage *storage, GError **error)
+{
+    const StorageSet *set = storage->set;
+
+    storage->verdict = MEDIUM_EXPECTED;
+    if (storage->plugin->attach == NULL) {
+        return true;
+    }
+    if (!storage->plugin->attach(storage->section, error)) {
+        return false;
+    }
+    if (set->media == NULL || !storage_takes_mark(storage->section)) {
+        return true;
+    }
+    g_autoptr(JsonObject) entry = storage_media_entry(set->media, storage->id);
+    return storage_mark_judge(storage->section, entry, set->node, &storage->verdict, error)
+           && (!medium_verdict_refuses(storage->verdict)
+               || storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error));
+}
+
+/* A caller would only wait for a dead storage. One on another medium responds, so attach() decides
+ * whether that is still so. */
+static bool
+check_not_dead(const Storage *storage, GError **error)
+{
+    const StorageSet *set = storage->set;
+
+    return (set->media != NULL && medium_verdict_refuses(storage_known_verdict(storage)))
+           || storage_state_check_readable(set->states, set->node, storage->id, error);
+}
+
+/* For work that does not activate the storage. */
+static bool
+check_medium(Storage *storage, GError **error)
+{
+    return storage->plugin->attach == NULL || storage->set->media == NULL
+           || (check_not_dead(storage, error)
+               && (attach(storage, error) || blame_storage(error, storage->id)));
+}
+
 bool
 storage_activate(Storage *storage, GError **error)
 {
     g_autoptr(GError) no_base = NULL;
 
-    /* Known to be dead: whoever asks would only wait. */
-    if (!storage_state_check_readable(storage->set->states, storage->set->node, storage->id,
-                                      error)) {
+    if (!check_not_dead(storage, error)) {
         return false;
     }
     /* The administrator may have attached the base in another way. */
     if (q_section_get(storage->section, "base", NULL) != NULL) {
         g_free(storage_open_base(storage, &no_base));
     }
-    if (storage->plugin->activate(storage->section, error)) {
+    if (attach(storage, error) && storage->plugin->activate(storage->section, error)) {
         return true;
     }
     if (no_base != NULL && no_base->code != Q_ERROR_NOT_FOUND) {
@@ -320,8 +406,8 @@ storage_status_clear(StorageStatus *status)
 }
 
 typedef struct {
-    const StoragePlugin *plugin;
-    StorageConfig *config; /* of this storage alone: the asker may be gone by then */
+    StorageSet *set; /* of this storage alone: the asker may be gone by then */
+    char *id;
     StorageStatus status;
 } Look;
 
@@ -330,7 +416,8 @@ look_free(gpointer data)
 {
     Look *look = data;
 
-    storage_config_free(look->config);
+    storage_set_free(look->set);
+    g_free(look->id);
     storage_status_clear(&look->status);
     g_free(look);
 }
@@ -339,20 +426,14 @@ static void
 look(gpointer data)
 {
     Look *this = data;
-    g_autoptr(GPtrArray) ids = storage_config_ids(this->config);
     g_autoptr(GError) error = NULL;
+    Storage *storage = storage_get(this->set, this->id, &error);
 
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_config_find(this->config, ids->pdata[i], NULL);
-
-        if (ids->len > 1 && strcmp(ids->pdata[i], "local") == 0) {
-            continue; /* always in a configuration */
-        }
-        if (this->plugin->activate(section, &error)) {
-            this->plugin->status(section, &this->status);
-        } else {
-            this->status.why = g_strdup(error->message);
-        }
+    if (storage != NULL && attach(storage, &error)
+        && storage->plugin->activate(storage->section, &error)) {
+        storage->plugin->status(storage->section, &this->status);
+    } else {
+        this->status.why = g_strdup(error->message);
     }
 }
 
@@ -363,8 +444,9 @@ look_now(Storage *storage, StorageStatus *status)
     g_autofree char *text = storage_section_text(storage->section);
     Look *now = g_new0(Look, 1);
 
-    now->plugin = storage->plugin;
-    now->config = storage_config_parse(text);
+    now->set = storage_set_parse(text, storage->set->node);
+    now->id = g_strdup(storage->id);
+    storage_set_expect(now->set, storage->set->media);
     if (!storage_within(LOOK_MS, look, now, look_free)) {
         status->why = g_strdup_printf("does not respond within %d ms", LOOK_MS);
         return;
@@ -504,7 +586,8 @@ storage_open(StorageSet *set, const char *volid, GError **error)
     g_autoptr(VolumeId) id = NULL;
     Storage *storage = open_volume(set, volid, &id, error);
 
-    return storage != NULL && storage_check_beneath(set, volid, NULL, NULL, error)
+    return storage != NULL && check_medium(storage, error)
+           && storage_check_beneath(set, volid, NULL, NULL, error)
            && (storage->plugin->open == NULL
                || storage->plugin->open(storage->section, volume_id_name(id), error)
                || q_prefix_error(error, "volume '%s': ", volid));
@@ -533,8 +616,22 @@ storage_volume_stat(StorageSet *set, const char *volid, GError **error)
     g_autoptr(VolumeId) id = NULL;
     Storage *storage = open_volume(set, volid, &id, error);
 
-    return storage != NULL ? storage->plugin->stat(storage->section, volume_id_name(id), error)
-                           : NULL;
+    if (storage == NULL) {
+        return NULL;
+    }
+    g_autoptr(GError) cause = NULL;
+    StorageVolume *volume = storage->plugin->stat(storage->section, volume_id_name(id), &cause);
+    if (volume != NULL) {
+        return volume;
+    }
+    if (cause->code != Q_ERROR_NOT_FOUND || storage->plugin->attach == NULL) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    /* Only the storage's own medium proves that a volume is missing. The check may mount it. */
+    return check_medium(storage, error)
+               ? storage->plugin->stat(storage->section, volume_id_name(id), error)
+               : NULL;
 }
 
 char *

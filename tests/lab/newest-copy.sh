@@ -114,8 +114,10 @@ if [ "$storage" = local ]; then
             "a replica from before a hibernation to ${place#*:} storage boots without that memory"
     done
 
+    # pvesr refuses to create this job, but an earlier release did not.
     on node1 pvesm add dir same --path /mnt/shared/same --content images > /dev/null && storage=same vm_create node1 104 &&
-        on node1 pvesr create-local-job 104-0 node2 --schedule yearly && on node1 qm start 104 > /dev/null && vm_write node1 104 11
+        on node1 sh -c 'printf "\nlocal: 104-0\n\ttarget node2\n\tschedule yearly\n" >> /etc/pve/replication.cfg' && caught_up node2 &&
+        on node1 qm start 104 > /dev/null && vm_write node1 104 11
     soon 30 "*same directory*" "a labelled disk in a directory that both nodes see is not taken for a replica" on node1 pvesr run 104-0
     on node1 qm stop 104 > /dev/null && ! on node1 qm migrate 104 node3 --force > /dev/null 2>&1 && on node1 pvesr delete 104-0 > /dev/null &&
         within 60 on node1 sh -c '! grep -q 104-0 /etc/pve/replication.cfg' && [ "$(storage=same content_of node1 104 disk)" = 11 ]

@@ -53,7 +53,7 @@ reassign "$(node pvesh get /nodes/node1/qemu/102/config --output-format json | j
 
 # --- storages
 node pvesm add dir bare --path /mnt/shared/bare --content images,iso,backup --create-subdirs 0 && node pvesm status > /dev/null
-same "$(node find /mnt/shared/bare -mindepth 1)" "" "create-subdirs 0"
+same "$(node find /mnt/shared/bare -mindepth 1 ! -name '.quorate-*')" "" "create-subdirs 0"
 node pvesm add dir vault --path /mnt/shared/vault --content backup --content-dirs backup=kept --max-protected-backups 1
 node vzdump 100 --storage vault --protected 1 > /dev/null 2>&1; ok "a protected backup"
 is "$(node ls /mnt/shared/vault/kept)" "*vzdump-qemu-100-*.vma*" "content-dirs"

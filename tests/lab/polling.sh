@@ -23,7 +23,7 @@ ok "killed probes are replaced, and no storage counts as lost"
 on node1 pvesm set extra --is_mountpoint 1 && sleep 5 && within 10 on node1 umount /run/extra
 ok "a probe does not keep its file system busy"
 within 60 logs "storage 'extra' is lost"; ok "it uses the changed configuration, and reports the missing mount"
-on node1 mount -t tmpfs tmpfs /run/extra && within 60 logs "storage 'extra' is .* again"; ok "and its return"
+on node1 mount -t tmpfs tmpfs /run/extra && on node1 pvesm adopt extra && within 60 logs "storage 'extra' is .* again"; ok "and its return"
 on node1 pvesm remove extra && within 60 has_probes 2; ok "the probe of a removed storage exits"
 
 before=$(connections)

@@ -31,7 +31,7 @@ data=/var/lib/vz/data
 has_status() { on node2 pvesm status --storage "$1" | grep -qw "$2"; }
 mount_data() { on node2 mount -o loop $data.img $data; }
 on node2 sh -c 'mkdir "$0" "$0-bare" && mkfs.ext4 -q "$0.img" 128M' $data > /dev/null && mount_data &&
-    on node2 pvesm add dir data --path $data --content images --nodes node1,node2 &&
+    on node2 pvesm add dir data --path $data --content images --nodes node1,node2 && caught_up node1 && on node1 pvesm adopt data --force 1 &&
     on node2 pvesm add dir bare --path $data-bare --content images --nodes node2 --create-subdirs 0 &&
     guest_create_idle node2 100 --virtio0 data:0.01,format=raw > /dev/null &&
     on node2 sh -ec 'pvesr create-local-job 100-0 node1; ha-manager add vm:100 --storage-loss relocate' > /dev/null 2>&1 &&

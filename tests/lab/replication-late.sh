@@ -1,5 +1,5 @@
 #!/bin/bash
-# A file system of the target that was not mounted during a run, and is back later with the copy of before:
+# The target adopts the empty mount point of a file system, and later that file system again, with the replica of before:
 # no guest starts from disks of two times, by HA or by hand, until a person says so.
 . "$(dirname "$0")/lib.sh"
 lab_up 3
@@ -10,7 +10,7 @@ in_doubt() { on node3 ha-manager explain vm:100 | grep -q 'may be inconsistent';
 mount_it() { on node2 mount --bind /var/lib/vz/platter /var/lib/vz/second; }
 
 on node2 mkdir -p /var/lib/vz/platter /var/lib/vz/second && mount_it
-on node1 pvesm add dir second --path /var/lib/vz/second --content images > /dev/null
+on node1 pvesm add dir second --path /var/lib/vz/second --content images --nodes node1,node2 > /dev/null
 for vmid in 100 101; do
     on node1 qm create $vmid --memory 128 --virtio0 local:1 --virtio1 second:1 "${guest_idle[@]}" > /dev/null
     on node1 pvesr create-local-job $vmid-0 node2 --schedule '*:*:0/5'
@@ -20,11 +20,13 @@ within 60 guest_runs_on 100 node1
 within 60 both_copied "$(now_s)"
 ok "two guests with disks on two file systems are copied to node2"
 within 30 on node2 umount /var/lib/vz/second # between two runs
+soon 60 "*pvesm adopt second*" "a run fails while one of them is not mounted there" on node1 pvesr status
+on node2 pvesm adopt second --force 1 && within 60 on node1 pvesr run 100-0 && within 60 on node1 pvesr run 101-0
 within 60 both_copied "$(($(now_s) + 1))"
-ok "also while one of them is not mounted there: then below its place"
+ok "until the mount point is adopted"
 on node1 pvesr disable 100-0 && on node1 pvesr disable 101-0
 within 60 jobs_rest node1 && within 60 on node2 sh -c '! pgrep -f "[q]uorate stream"'
-mount_it
+mount_it && on node2 pvesm adopt second
 within 60 in_doubt
 ok "when it is mounted again, with its older copy, the manager knows"
 

@@ -245,6 +245,11 @@ create_run(ApiCall *call, const void *data, GError **error)
                        pool.name);
         return NULL;
     }
+    g_autoptr(GError) refused = NULL;
+    if (!disk_users_adopt(call, &pool, &refused)) {
+        api_warn(call, "%s; then run: pvesm adopt %s --node %s", refused->message, pool.name,
+                 call->node);
+    }
     return q_json_node_null();
 }
 

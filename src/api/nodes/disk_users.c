@@ -6,6 +6,8 @@
 #include "guest/power/lifecycle.h"
 #include "storage/core/disk_layout.h"
 #include "storage/iscsi.h"
+#include "storage/mark.h"
+#include "storage/medium.h"
 
 static StorageSet *
 read_storages(ApiCall *call, GError **error)
@@ -381,6 +383,20 @@ warn_of_small_blocks(ApiCall *call, const DiskPool *pool)
                 "'pvesm set %s --blocksize %s'",
                 pool->name, pool->name, pool->blocksize);
     }
+}
+
+bool
+disk_users_adopt(ApiCall *call, const DiskPool *pool, GError **error)
+{
+    g_autoptr(StorageSet) set = read_storages(call, error);
+    Storage *storage = set != NULL ? storage_get(set, pool->name, NULL) : NULL;
+
+    if (storage == NULL) {
+        return set != NULL;
+    }
+    const QSection *section = storage_set_section(set, pool->name, NULL);
+    return !is_storage_for(pool, section) || !storage_takes_mark(section)
+           || storage_adopt(storage, api_cfs(call, NULL), true, error);
 }
 
 bool

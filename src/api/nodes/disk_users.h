@@ -31,3 +31,6 @@ bool disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error)
 /** disk_users_remove_storages: takes this node out of the storages on @pool. A storage without the
  *  option `nodes` stays, since other nodes may have a pool of that name. */
 bool disk_users_remove_storages(ApiCall *call, const DiskPool *pool, GError **error);
+
+/** disk_users_adopt: the storage of the new @pool, if it has one, accepts it as its medium. */
+bool disk_users_adopt(ApiCall *call, const DiskPool *pool, GError **error);

@@ -14,6 +14,7 @@
 #include "replication/state/sync_record.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
+#include "storage/medium.h"
 #include "sys/clock.h"
 
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
@@ -354,6 +355,13 @@ check_volumes(ApiCall *call, CfsClient *cfs, const char *node, const char *targe
         }
         if (!storage_available_on(set, storage, target, error)) {
             return q_prefix_error(error, "volume '%s' cannot be replicated: ", volid);
+        }
+        if (storage_is_same_on(set, storage, node, target)) {
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "volume '%s' cannot be replicated: storage '%s' is the same "
+                               "directory on both nodes, so HA needs no replica. Mark it with "
+                               "'pvesm set %s --shared 1'",
+                               volid, storage, storage);
         }
     }
     return volumes->len > 0

@@ -13,13 +13,16 @@
 #include "storage/base.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
+#include "storage/mark.h"
+#include "storage/medium.h"
+#include "storage/plugin.h"
 #include "storage/restic/in_use.h"
 #include "storage/storage.h"
 
 /* Definitions of storages: /etc/pve/storage.cfg. */
 
 #define STORAGE_CFG "storage.cfg"
-#define TRIES 10
+#define TRIES 100 /* each node also records the medium of the storage that was added before */
 
 /* ------------------------------------------------------------------ keys as parameters */
 
@@ -211,7 +214,34 @@ typedef struct {
     bool (*change)(StorageConfig *config, const ConfigArgs *args, char **blame, GError **error);
     /* more: what else changes with it, in the same update */
     void (*more)(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args);
+    bool keeps_media;
 } Change;
+
+typedef struct {
+    const char *id;
+    JsonObject *entry; /* (nullable) */
+} MediaEntry;
+
+static char *
+put_entry(const char *text, gpointer data, GError **error)
+{
+    const MediaEntry *change = data;
+
+    return storage_media_with(text, change->id, change->entry);
+}
+
+/* A storage that is added or removed inherits no medium from an earlier one of its name. */
+static bool
+reset_media(ApiCall *call, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args,
+            GError **error)
+{
+    const QSection *section = storage_config_find(config, args->storage, NULL);
+    g_autoptr(JsonObject) entry =
+        section != NULL && args->type != NULL ? storage_mark_new_entry(section, call->node) : NULL;
+
+    return storage_media_change(api_cfs(call, NULL), txn, put_entry,
+                                &(MediaEntry){ args->storage, entry }, error);
+}
 
 /* Reads, changes and writes on condition of the version read; again if somebody was faster. */
 static bool
@@ -254,6 +284,10 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
         cfs_txn_if_version(txn, STORAGE_CFG, file.version);
         cfs_txn_write(txn, STORAGE_CFG, text);
         change->more(cfs, txn, file.config, args);
+        if (!change->keeps_media && !reset_media(call, txn, file.config, args, error)) {
+            cfs_txn_free(txn);
+            return false;
+        }
         if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
             if (key.text[0] != '\0'
                 && api_has_root_rights(call)) { /* or a sync asks for approval */
@@ -332,7 +366,7 @@ drop_all(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigA
 }
 
 static const Change to_add = { add_storage, keep_secrets };
-static const Change to_set = { set_storage, keep_secrets };
+static const Change to_set = { set_storage, keep_secrets, .keeps_media = true };
 static const Change to_remove = { remove_storage, drop_all };
 static const Change to_undo = { remove_storage, drop_secrets }; /* rights were there before */
 
@@ -376,6 +410,10 @@ try_storage(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, GError **erro
             api_warn(call, "%s: the definition is kept, but cannot be used", refused->message);
         }
         return set != NULL; /* disabled, or for other nodes, or not ours to try */
+    }
+    if (storage_takes_mark(storage_section(storage))) {
+        return storage_adopt(storage, cfs, true, error)
+               || q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
     }
     return (!g_hash_table_contains(args->keys, "base")
             || create_group(call, storage, g_hash_table_lookup(args->keys, "vgname"), error))

@@ -3,6 +3,7 @@
 #include "api/compat.h"
 #include "api/files.h"
 #include "api/replication/removal.h"
+#include "api/storage/adopt.h"
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
 #include "api/storage/storage_priv.h"
@@ -15,6 +16,7 @@
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
+#include "storage/medium.h"
 #include "storage/restic/rehearsals.h"
 #include "storage/storage.h"
 #include "storage/upload.h"
@@ -53,6 +55,8 @@ static const ApiColumn status_columns[] = {
     { "active", API_BOOLEAN, .optional = true, .doc = "The storage is active on this node." },
     { "read-only", API_BOOLEAN, .optional = true, .doc = "It can be read, but refuses writes." },
     { "why", API_STRING, .optional = true, .doc = "Why it is not active." },
+    { "medium", API_STRING, .optional = true,
+      .doc = "If its medium is not the recorded one: unmounted, other, not-shared or unproven." },
     { "since", API_INTEGER, .optional = true, .doc = "Since when it is not active.",
       .renderer = "timestamp" },
     { "enabled", API_BOOLEAN, .optional = true, .doc = "The storage is enabled." },
@@ -86,6 +90,10 @@ add_state(JsonObject *row, StorageSet *set, const char *id)
         json_object_set_int_member(row, "read-only", 1);
     }
     q_json_set_optional(row, "why", status.why);
+    if (storage != NULL && storage_known_verdict(storage) > MEDIUM_NEW) {
+        json_object_set_string_member(row, "medium",
+                                      medium_verdict_name(storage_known_verdict(storage)));
+    }
     if (status.lost_since_s > 0) {
         json_object_set_int_member(row, "since", status.lost_since_s);
     }
@@ -781,6 +789,7 @@ const ApiMethod api_storage_path = {
     .run = path_run,
 };
 
+/* clang-format off */
 const ApiMethod *const api_storage_methods[] = {
     &api_storage_index,         &api_storage_create,
     &api_storage_read,          &api_storage_update,
@@ -801,5 +810,7 @@ const ApiMethod *const api_storage_methods[] = {
     &api_storage_api_version,   &api_storage_extract_config,
     &api_storage_types,         &api_storage_verify,
     &api_storage_compact,       &api_storage_sync,
-    &api_storage_recover,       NULL,
+    &api_storage_recover,       &api_storage_adopt,
+    NULL,
 };
+/* clang-format on */

@@ -3,6 +3,7 @@
 #include "guest/device/resources.h"
 #include "replication/core/job.h"
 #include "replication/state/files.h"
+#include "storage/medium.h"
 
 /* Returns: (nullable): a node that has a replica of the VM, or gets one */
 static const char *
@@ -65,7 +66,8 @@ api_storage_check_no_replicas(ApiCall *call, const char *id, GError **error)
             uint32_t vmid = g_array_index(vmids, uint32_t, k);
             const char *node = find_replica(nodes, jobs, vmid);
 
-            if (node != NULL && replicates_to(cfs, home, vmid, id)) {
+            if (node != NULL && !storage_is_same_on(set, id, home->name, node)
+                && replicates_to(cfs, home, vmid, id)) {
                 return api_blame(error, "shared",
                                  "storage '%s' is not shared: node '%s' has its own replica of VM "
                                  "%u there. The option shares nothing, and is only for a storage "

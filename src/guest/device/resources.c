@@ -18,6 +18,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/reserve.h"
+#include "needs/apart.h"
 #include "storage/state.h"
 #include "sys/wait.h"
 
@@ -379,6 +380,10 @@ guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
         if (!storage_state_check(states, name, id->data, &lost)) {
             guest_node_lose_storage(node, id->data, lost->message, false,
                                     storage_state_check_readable(states, name, id->data, NULL));
+        }
+        JsonArray *apart = q_json_array(q_json_object(states, id->data), "apart");
+        for (guint i = 0; apart != NULL && i < json_array_get_length(apart); i++) {
+            guest_node_set_apart(node, id->data, q_json_string_at(apart, i));
         }
     }
     read_firewall(cfs, node);

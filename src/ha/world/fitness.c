@@ -1,5 +1,6 @@
 #include "ha/world/fitness.h"
 #include <string.h>
+#include "needs/apart.h"
 
 typedef struct {
     HaConfig *config;
@@ -154,6 +155,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
         return false;
     }
     g_autoptr(GPtrArray) start = guest_needs_check_start(fitness->needs, node, false);
+    guest_needs_check_apart(start, fitness->needs, node, config->node);
     guest_obstacles_relax(start, fitness->needs, config->node, fitness->nodes);
     g_autofree char *why = why_no_start(start);
 

@@ -11,10 +11,12 @@
 #include "ha/core/model/resource.h"
 #include "ha/world/fitness.h"
 #include "ha/world/world_priv.h"
+#include "needs/apart.h"
 #include "replication/core/job.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
+#include "storage/state_medium.h"
 #include "sys/clock.h"
 
 #define HA_RESOURCES "ha/resources.cfg"
@@ -484,7 +486,13 @@ offers_of(const HaMirror *mirror, const StorageConfig *storages, const char *nam
     node_conditions_parse(node->conditions, ha_mirror_figures(mirror, name, NODE_CONDITIONS_KEY));
     for (int i = 0; ids[i] != NULL; i++) {
         bool gone = g_str_has_suffix(ids[i], STORAGE_GONE_MARK);
+        char *at = g_str_has_prefix(ids[i], STORAGE_APART_MARK) ? strchr(ids[i], '@') : NULL;
 
+        if (at != NULL) {
+            *at = '\0';
+            guest_node_set_apart(node, ids[i] + strlen(STORAGE_APART_MARK), at + 1);
+            continue;
+        }
         ids[i][strcspn(ids[i], STORAGE_GONE_MARK)] = '\0';
         bool is_readable = g_str_has_prefix(ids[i], STORAGE_READABLE_MARK);
         guest_node_lose_storage(node, ids[i] + is_readable, NULL, gone, is_readable);

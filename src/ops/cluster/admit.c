@@ -13,6 +13,7 @@
 #include "cluster/join_token.h"
 #include "cluster/probe.h"
 #include "cluster/quorum_status.h"
+#include "storage/medium.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/version.h"
@@ -294,8 +295,12 @@ add_now(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
         return add_dry_run(ops_cfs(ops, NULL), adding, fresh, error);
     wait_last_reload(ops_cfs(ops, NULL));
     while (cluster_tree_change(ops_cfs(ops, NULL), add_change, adding, fresh, error)) {
-        if (!adding->again)
+        if (!adding->again) {
+            /* Before the new host reads the tree. Otherwise its storages need `pvesm adopt`. */
+            Q_BEST_EFFORT(storage_media_forget_node(ops_cfs(ops, NULL), adding->args->node,
+                                                    adding->args->replace, NULL));
             return true;
+        }
         g_clear_pointer(fresh, corosync_conf_free);
         if (adding->spent)
             return q_set_error(error, Q_ERROR_CONFLICT,

@@ -18,6 +18,22 @@
 #include "ops/vm/retained.h"
 #include "replication/state/files.h"
 #include "replication/replica/stale.h"
+#include "storage/core/volume_id.h"
+#include "storage/medium.h"
+
+/* The disks would return with their file system, under the ID of a later VM. */
+static bool
+check_media(StorageSet *set, const GPtrArray *volids, GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        g_autoptr(VolumeId) id = volume_id_parse(volids->pdata[i], NULL);
+
+        if (id != NULL && !storage_check_medium(set, volume_id_storage(id), error)) {
+            return q_prefix_error(error, "cannot delete '%s': ", (char *)volids->pdata[i]);
+        }
+    }
+    return true;
+}
 
 /* A VM stays as long as another one uses one of its volumes, also as the base of a linked clone. */
 static bool
@@ -27,7 +43,8 @@ check_volumes(CfsClient *cfs, const GuestFile *file, uint32_t vmid, GError **err
     g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
     VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid, .others_only = true };
 
-    return set != NULL && volume_release_check(&release, owned, error);
+    return set != NULL && check_media(set, owned, error)
+           && volume_release_check(&release, owned, error);
 }
 
 bool

@@ -15,6 +15,7 @@
 #include "replication/replica/own_check.h"
 #include "replication/replica/store.h"
 #include "replication/state/volumes.h"
+#include "storage/medium.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -134,7 +135,7 @@ inspection_request(uint32_t vmid, bool refused)
 /* ------------------------------------------------------------------ disks without a record */
 
 static bool
-keep_present(OwnCopy *own, GError **error)
+keep_present(OwnCopy *own, const char *owner, GError **error)
 {
     Replica *record = own->record;
     g_autoptr(GPtrArray) present = g_ptr_array_new_with_free_func(g_free);
@@ -147,6 +148,7 @@ keep_present(OwnCopy *own, GError **error)
         bool exists = false;
 
         if (path != NULL && storage != NULL && !storage_is_shared(storage)
+            && !storage_is_same_on(own->set, id, owner, cfs_client_node(own->cfs))
             && !replica_find(own->set, volid, &exists, error)) {
             return false;
         }
@@ -177,7 +179,7 @@ inspection_record_found(CfsClient *cfs, const char *owner, uint32_t vmid, const 
         return own != NULL;
     }
     Replica *record = own->record;
-    if (!keep_present(own, error)) {
+    if (!keep_present(own, owner, error)) {
         return false;
     }
     if (record->now.volumes->len == 0) {

@@ -14,6 +14,7 @@
 #include "replication/replica/status.h"
 #include "replication/replica/store.h"
 #include "replication/state/verify_record.h"
+#include "storage/medium.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -110,7 +111,8 @@ orphan_set_aside(CfsClient *cfs, StorageSet *set, const char *name, GPtrArray *v
         Storage *storage = storage_get(set, id, NULL);
         bool exists = false;
 
-        if (storage == NULL || storage_is_shared(storage)) {
+        if (storage == NULL || storage_is_shared(storage)
+            || storage_is_same_on(set, id, cfs_client_node(cfs), NULL)) {
             continue;
         }
         if (!replica_find(set, volid, &exists, error)

@@ -17,6 +17,7 @@
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "storage/label.h"
+#include "storage/medium.h"
 #include "sys/log.h"
 
 enum { ANY_LOSS = -1 }; /* HA_LOSS_UNLIMITED */
@@ -192,9 +193,15 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     if (file == NULL || (strcmp(node, cfs_client_node(cfs)) == 0) != own) {
         return NULL;
     }
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, file->vmid, true);
+    for (guint i = 0; !own && i < needed->len; i++) {
+        if (storage_is_same_on(set, needed->pdata[i], node, cfs_client_node(cfs))
+            && replica_has(replica, needed->pdata[i])) {
+            return NULL; /* this is the VM's own disk */
+        }
+    }
     JsonObject *row = json_object_new();
     put_string(row, "job", replica->job);
-    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, file->vmid, true);
     if (!own && replication_storage_is_lost(set, needed)) {
         put_string(row, "why", "its storage does not respond");
     } else if (!replica_context_read(cfs, replica->vmid, file->config, &context, &error)) {

@@ -24,6 +24,7 @@
 #include "replication/replica/undo.h"
 #include "replication/state/volumes.h"
 #include "storage/handle.h"
+#include "storage/medium.h"
 #include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -591,10 +592,14 @@ is_on_shared(StorageSet *set, const char *volid)
 static bool
 is_guests_own(const Replica *replica, const char *volid, StorageSet *set, CfsClient *cfs)
 {
-    if (!is_on_shared(set, volid) || !replica_is_of_move(replica)) {
-        return is_on_shared(set, volid);
-    }
     g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
+    bool is_shared =
+        is_on_shared(set, volid)
+        || (node != NULL && storage_is_same_on(set, volid, node, cfs_client_node(cfs)));
+
+    if (!is_shared || !replica_is_of_move(replica)) {
+        return is_shared;
+    }
     g_autoptr(GuestFile) file =
         node != NULL ? guest_file_read(cfs, node, replica->vmid, NULL) : NULL;
     g_autoptr(GPtrArray) named =

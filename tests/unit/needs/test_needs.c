@@ -1,4 +1,5 @@
 #include <string.h>
+#include "needs/apart.h"
 #include "needs/needs.h"
 #include "needs/node.h"
 
@@ -506,6 +507,23 @@ test_valid_pending_changes(void)
     }
 }
 
+static void
+test_apart(Fixture *fixture, gconstpointer data)
+{
+    g_autoptr(GuestNeeds) needs = needs_of("scsi0: near:100/vm-100-disk-0.raw\n");
+    g_autoptr(GuestNeeds) elsewhere = needs_of("scsi0: far:100/vm-100-disk-0.raw\n");
+    GuestMigrationOptions options = { .source = fixture->source, .forced = true };
+
+    guest_node_set_apart(fixture->target, "near", "node3");
+    g_autoptr(GPtrArray) allowed = guest_needs_check_migration(needs, fixture->target, &options);
+    assert_obstacle(allowed, true, NULL);
+    guest_node_set_apart(fixture->target, "near", "node1");
+    g_autoptr(GPtrArray) held = guest_needs_check_migration(needs, fixture->target, &options);
+    assert_obstacle(held, true, "pvesm set near --shared 0");
+    g_autoptr(GPtrArray) other = guest_needs_check_migration(elsewhere, fixture->target, &options);
+    assert_obstacle(other, true, NULL);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -513,6 +531,7 @@ main(int argc, char **argv)
 #define ADD(name, func) g_test_add("/needs/" name, Fixture, NULL, set_up, func, tear_down)
     ADD("start", test_start);
     ADD("replica-on-shared-storage", test_replica_on_shared_storage);
+    ADD("apart", test_apart);
     ADD("firmware", test_firmware);
     ADD("kvm", test_kvm);
     ADD("created-by-hook", test_created_by_hook);

@@ -178,9 +178,34 @@ function StorageSummary({ node, storage }: { node: string; storage: string }) {
         10_000,
     );
     const others = storages.value.filter((row) => row.storage === storage);
+    const medium: string | undefined = data.data?.medium;
+    const lacksMount = medium === 'unmounted' || medium === 'not-shared';
+    const adopt = () =>
+        confirm({
+            title: t('Adopt the medium of {storage}', { storage }),
+            action: t('Adopt'),
+            danger: medium !== 'unproven',
+            text: lacksMount
+                ? t('The expected file system is not mounted. New disks and backups will go to the plain directory.')
+                : t('The storage will use what is at its path now. Volumes on the earlier medium will count as missing.'),
+            run: async () => {
+                await call('POST /nodes/{node}/storage/{storage}/adopt', { node, storage, force: lacksMount });
+                data.reload();
+            },
+        });
     return (
         <div class="grid two">
-            <Card title={t('Space')} icon="storage">
+            <Card
+                title={t('Space')}
+                icon="storage"
+                actions={
+                    medium && (
+                        <Button writes onClick={adopt}>
+                            {t('Adopt medium')}
+                        </Button>
+                    )
+                }
+            >
                 <Show of={data}>
                     {(row) => (
                         <Facts
@@ -192,9 +217,11 @@ function StorageSummary({ node, storage }: { node: string; storage: string }) {
                                         text={
                                             row.active
                                                 ? undefined
-                                                : row.since
-                                                  ? t('no response since {time}', { time: dateTime(row.since) })
-                                                  : t('does not respond')
+                                                : row.medium
+                                                  ? t('its medium is missing')
+                                                  : row.since
+                                                    ? t('no response since {time}', { time: dateTime(row.since) })
+                                                    : t('does not respond')
                                         }
                                     />,
                                 ],

@@ -349,6 +349,14 @@ export const de: Record<string, string> = {
     'Evaluation of the nodes': 'Bewertung der Knoten',
     Verdict: 'Urteil',
     Reason: 'Grund',
+    Adopt: 'Übernehmen',
+    'Adopt medium': 'Medium übernehmen',
+    'Adopt the medium of {storage}': 'Medium von {storage} übernehmen',
+    'its medium is missing': 'sein Medium fehlt',
+    'The expected file system is not mounted. New disks and backups will go to the plain directory.':
+        'Das erwartete Dateisystem ist nicht eingehängt. Neue Disks und Backups landen dann im bloßen Verzeichnis.',
+    'The storage will use what is at its path now. Volumes on the earlier medium will count as missing.':
+        'Der Speicher verwendet dann, was jetzt unter seinem Pfad liegt. Volumes auf dem früheren Medium gelten als fehlend.',
     'Remove {sid} from HA': '{sid} aus HA entfernen',
     'The VM keeps running, but is not restarted if its node fails. It is also removed from its rules.':
         'Die VM läuft weiter, wird aber bei einem Ausfall ihres Knotens nicht neu gestartet. Sie wird auch aus ihren Regeln entfernt.',

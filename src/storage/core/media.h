@@ -1,0 +1,75 @@
+#pragma once
+#include "base/json.h"
+
+/*
+ * Which medium a storage is on (S63). A medium is a file system, or a directory of one. The first
+ * node that uses it writes a random ID into its mark, and the cluster records which ID each node
+ * expects. STORAGE_MEDIA_FILE has a line for each storage: its ID, a blank, and its entry,
+ *
+ *     {"added":true,"nodes":{"node1":{"id":"…","path":"/mnt/a/b","mount":"/mnt/a","marked":1700000000,
+ *                                     "signed":true,"lacks":["node2"]}}}
+ *
+ * "added": a command has added the storage. The others are older, imported or written by hand.
+ * A node's row has no "id" if the medium cannot be written. "marked" is the mark's ctime.
+ *
+ * A copy of a medium has the same mark, as on hosts that were cloned from one image. So each node
+ * also leaves a file with its name there ("signed"), and records whose files it "lacks".
+ */
+#define STORAGE_MEDIA_FILE "priv/storage-media"
+
+/** storage_media_entry: (transfer full): empty if @text has no valid line for the storage @id */
+JsonObject *storage_media_entry(const char *text, const char *id);
+
+/** storage_media_with: (transfer full): @text with @entry for @id. @entry: (nullable): none */
+char *storage_media_with(const char *text, const char *id, JsonObject *entry);
+
+/** storage_media_with_row: (transfer full): @text with @row for @node in the entry of @id */
+char *storage_media_with_row(const char *text, const char *id, const char *node, JsonObject *row);
+
+/** storage_media_without_node: (transfer full): @text for a new host with the name @node.
+ *  @keeps_disks: it replaces that node, so only the rows for the system disk are removed */
+char *storage_media_without_node(const char *text, const char *node, bool keeps_disks);
+
+JsonObject *storage_media_row(JsonObject *entry, const char *node); /* borrowed, or NULL */
+GPtrArray *storage_media_nodes(JsonObject *entry); /* (transfer container): sorted names */
+
+/* What a node finds at a storage's path. */
+typedef struct {
+    const char *id; /* of the mark; "": there is none */
+    int64_t marked_s;
+    const char *mount; /* the mount point that holds the path */
+    /* These matter only if storage_media_is_expected() is false. */
+    bool has_volumes;
+    bool was_used;       /* it has the directories that an activation creates */
+    bool left_empty;     /* the recorded medium is reachable in another place, and has no volumes */
+    bool is_shared;      /* by storage.cfg */
+    bool is_default_dir; /* the path of `local` */
+} MediumFacts;
+
+typedef enum : unsigned char {
+    MEDIUM_EXPECTED,
+    MEDIUM_NEW,      /* usable; the node marks it and records it */
+    MEDIUM_UNPROVEN, /* usable as in earlier releases, but it may be an empty mount point */
+    /* With these the storage is inactive. */
+    MEDIUM_UNMOUNTED,
+    MEDIUM_OTHER,
+    MEDIUM_NOT_SHARED, /* other nodes have a mark for this shared storage, and it is not here */
+} MediumVerdict;
+
+[[nodiscard]] bool storage_media_is_expected(JsonObject *entry, const char *node,
+                                             const MediumFacts *facts);
+[[nodiscard]] MediumVerdict storage_media_judge(JsonObject *entry, const char *node,
+                                                const MediumFacts *facts);
+[[nodiscard]] bool medium_verdict_refuses(MediumVerdict verdict);
+const char *medium_verdict_name(MediumVerdict verdict); /* "unmounted" */
+MediumVerdict medium_verdict_parse(const char *name);   /* an unknown name: MEDIUM_EXPECTED */
+
+/** storage_media_mount: (nullable): the mount point that @node, or else another node, has */
+const char *storage_media_mount(JsonObject *entry, const char *node);
+
+/** medium_adopt_command: (transfer full): the command that ends @verdict by accepting the medium */
+char *medium_adopt_command(MediumVerdict verdict, const char *id, const char *node);
+
+/* Both are false while one of the two nodes has no marked medium. */
+[[nodiscard]] bool storage_media_are_same(JsonObject *entry, const char *node, const char *other);
+[[nodiscard]] bool storage_media_differ(JsonObject *entry, const char *node, const char *other);

@@ -1,0 +1,35 @@
+#pragma once
+#include "storage/core/media.h"
+#include "storage/storage.h"
+
+/* The identity of a storage (core/media.h), as commands use it. storage_activate() enforces it. */
+
+/** storage_set_expect: gives a set of storage_set_parse() the @text of STORAGE_MEDIA_FILE. Without
+ *  that call, or with NULL, the set accepts any medium. */
+void storage_set_expect(StorageSet *set, const char *text);
+const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
+
+/** storage_last_verdict: of the latest activation; MEDIUM_EXPECTED if that did not get so far */
+MediumVerdict storage_last_verdict(const Storage *storage);
+MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's monitor */
+
+/** storage_check_medium: fails only if the storage @id is on another medium on this node */
+[[nodiscard]] bool storage_check_medium(StorageSet *set, const char *id, GError **error);
+
+/** storage_is_same_on: the marks show that two nodes have the same medium, whatever `shared` is.
+ *  @name: the ID of a storage or volume. @other: (nullable): NULL for any other node */
+[[nodiscard]] bool storage_is_same_on(StorageSet *set, const char *name, const char *node,
+                                      const char *other);
+const char *storage_set_node(const StorageSet *set);
+
+/** storage_adopt: marks what is at the storage's path, and records it as this node's medium.
+ *  @force: also if a file system or share seems to be missing there */
+[[nodiscard]] bool storage_adopt(Storage *storage, CfsClient *cfs, bool force, GError **error);
+
+/** storage_media_change: adds to @txn that @change, as of cfs_modify(), rewrites the file. */
+[[nodiscard]] bool storage_media_change(CfsClient *cfs, CfsTxn *txn, CfsChangeFunc change,
+                                        gpointer data, GError **error);
+
+/** storage_media_forget_node: as storage_media_without_node() */
+[[nodiscard]] bool storage_media_forget_node(CfsClient *cfs, const char *node, bool keeps_disks,
+                                             GError **error);
