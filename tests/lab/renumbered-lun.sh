@@ -51,6 +51,9 @@ create 101 && unmap 2 && map 2 dddd
 is "$(run qm start 101)" "$refused" "a stopped VM does not start on another disk"
 is "$(run qm clone 101 102 --full --storage local)" "$refused" "nor is that disk cloned"
 soon 10 "*VM 101 cannot start*qm disk accept 101 virtio0 3*" "the doctor prints the command that accepts it" run pvecm doctor
+n sed -i 's/^virtio0:/virtio0/' /etc/pve/qemu-server/101.conf && run qm set 101 --onboot 0 > /dev/null
+n sed -i 's/^virtio0 /virtio0: /' /etc/pve/qemu-server/101.conf
+is "$(run qm start 101)" "$refused" "a mistyped line does not make the cluster forget the disk"
 unmap 2 && map 2 cccc && starts 101; ok "it starts when its own disk is back"
 unmap 2 && map 2 dddd && accept=$(run qm start 101 | grep -o 'qm disk accept.*' | head -1)
 is "$(run qm disk accept 101 virtio0 30000000000000000)" "*has the WWID*exit [!0]*" "a mistyped WWID is not accepted"

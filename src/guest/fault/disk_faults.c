@@ -168,7 +168,9 @@ disk_faults_need_poll(uint32_t vmid)
     bool is_running = guest_running(vmid);
 
     for (const DiskFaultRow *row = disk_fault_rows; row->kind != nullptr; row++) {
-        if (is_due(row, vmid, is_running)) {
+        bool is_repeated = row > disk_fault_rows && row->is_polled == row[-1].is_polled;
+
+        if (is_due(row, vmid, is_running && !is_repeated)) {
             return true;
         }
     }

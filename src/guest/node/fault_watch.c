@@ -152,9 +152,9 @@ read_record(FaultWatch *watch)
 
         if (!g_ptr_array_find_with_equal_func(before, fault, is_same_fault, nullptr)) {
             q_warn("VM %u: %s", fault->vmid, fault->text);
-            g_hash_table_remove(watch->suspects, GUINT_TO_POINTER(fault->vmid));
             has_changed = true;
         }
+        g_hash_table_remove(watch->suspects, GUINT_TO_POINTER(fault->vmid));
     }
     if (has_changed) {
         watch->changed(watch->data);
