@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "backup/job_fault.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
@@ -138,7 +139,11 @@ options_of(const QSection *job)
 {
     g_autoptr(GHashTable) given = backup_job_options(job);
     g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    g_autofree char *fault = backup_job_fault(job);
 
+    if (fault != NULL || backup_job_doubted_retention(job) != 0) {
+        backup_options_set(given, "remove", "0");
+    }
     return backup_options_merge(given, defaults, NULL);
 }
 

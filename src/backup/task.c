@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/cancel.h"
+#include "backup/job_fault.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
@@ -499,7 +500,8 @@ backup_task_run_job(const BackupTask *task, GError **error)
     }
     g_autoptr(GHashTable) given = backup_job_options(job);
     backup_info(&run.log, "starting backup job '%s'", task->job_id);
-    bool began = begin(&run, given, &failure);
+    g_autoptr(GHashTable) checked = backup_job_run_options(job, &failure);
+    bool began = checked != NULL && begin(&run, checked, &failure);
     run.request.period_s = period_s(job);
     uint32_t vmid = 0;
     while (began && (vmid = backup_job_ready_vm(run.cfs, task->job_id, vmid)) != 0

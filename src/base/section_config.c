@@ -28,6 +28,7 @@ struct QSection {
     char *type;
     char *id;
     int number; /* of its header, as that of a Line */
+    int cut;    /* q_section_cut_line() */
     GPtrArray
         *before;   /* lines between it and the section above: comments, and what is no section */
     GArray *lines; /* Line */
@@ -42,6 +43,7 @@ struct QSectionConfig {
     GHashTable *by_id;   /* the first section of each id; both borrowed */
     GPtrArray *trailing; /* such lines after the last section */
     GPtrArray *warnings;
+    bool has_strays;
 };
 
 static void
@@ -316,7 +318,13 @@ read_outside(Reader *reader, const char *text)
 {
     const char *line = reader->lines[reader->at];
 
+    if (reader->section != NULL && !reader->after_blank && !q_section_line_is_comment(text)
+        && !q_section_line_ends_section(text, reader->file)
+        && !q_section_line_ends_section(unindented(reader->lines[reader->at + 1]), reader->file)) {
+        reader->section->cut = reader->at + 1;
+    }
     reader->section = NULL;
+    reader->config->has_strays = reader->config->has_strays || !q_section_line_is_comment(text);
     if (q_section_line_is_comment(text)) {
         reader->reported = reader->reported && is_indented(line);
     } else if (!is_indented(line)) {
@@ -360,7 +368,8 @@ read_line(Reader *reader)
     bool is_open = reader->section != NULL && !q_section_line_ends_section(text, reader->file);
     bool is_comment = q_section_line_is_comment(text);
     if (is_open && is_comment && is_inner_comment(reader)) {
-        add_line(reader->section, (Line){ .value = stored(reader->section, text) });
+        add_line(reader->section,
+                 (Line){ .value = stored(reader->section, text), .number = reader->at + 1 });
     } else if (is_open && !is_comment && is_inner_setting(reader, text)) {
         read_setting(reader, text);
     } else {
@@ -446,7 +455,9 @@ q_section_config_text(const QSectionConfig *config)
         for (guint l = 0; l < section->lines->len; l++) {
             write_line(out, &g_array_index(section->lines, Line, l));
         }
-        g_string_append_c(out, '\n');
+        if (section->cut == 0) { /* an empty line would hide that fault */
+            g_string_append_c(out, '\n');
+        }
     }
     write_outside(out, config->trailing);
     return g_string_free(out, FALSE);
@@ -483,8 +494,13 @@ q_section_config_add(QSectionConfig *config, const char *type, const char *id, G
         q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", id);
         return NULL;
     }
-    return add_section(config, g_string_chunk_insert(config->strings, type),
-                       g_string_chunk_insert(config->strings, id));
+    guint count = config->sections->len;
+    QSection *section = add_section(config, g_string_chunk_insert(config->strings, type),
+                                    g_string_chunk_insert(config->strings, id));
+    if (count > 0 && ((QSection *)config->sections->pdata[count - 1])->cut != 0) {
+        g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(config->trailing));
+    }
+    return section;
 }
 
 /* Adds to @kept what stands before @section, except the comments directly above it, which are about
@@ -586,6 +602,29 @@ q_section_line_number(const QSection *section, const char *key, const char *valu
         }
     }
     return line != NULL ? line->number : section->number;
+}
+
+bool
+q_section_line_at(const QSection *section, guint place, QSectionLine *line)
+{
+    if (place >= section->lines->len) {
+        return false;
+    }
+    const Line *found = &g_array_index(section->lines, Line, place);
+    *line = (QSectionLine){ found->key, found->value, found->number };
+    return true;
+}
+
+int
+q_section_cut_line(const QSection *section)
+{
+    return section->cut;
+}
+
+bool
+q_section_config_has_strays(const QSectionConfig *config)
+{
+    return config->has_strays;
 }
 
 int64_t

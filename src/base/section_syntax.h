@@ -1,7 +1,7 @@
 #pragma once
 #include <glib.h>
 
-/* What one line of a section file means, however it is spelled. Private to section_config.c.
+/* What one line of a section file means, however it is spelled. Private to section_*.c.
  * Every @line is free of leading and trailing white space. Results are stored in @strings. */
 
 /* The section types of one file, such as rules.cfg. NULL: the file is not known. */

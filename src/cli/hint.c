@@ -3,42 +3,13 @@
 #include <string.h>
 #include "api/methods.h"
 #include "api/param.h"
+#include "base/spelling.h"
 #include "cli/help.h"
 #include "guest/core/schema.h"
 
-enum { WORD_MAX = 128, EDITS_MAX = 2, ABBREVIATION_MIN = 3 };
+enum { EDITS_MAX = 2, ABBREVIATION_MIN = 3 };
 
 /* ------------------------------------------------------------------ the nearest spelling */
-
-static bool
-is_same_letter(char a, char b)
-{
-    return g_ascii_tolower(a) == g_ascii_tolower(b) || (strchr("-_", a) && strchr("-_", b));
-}
-
-/* Insertions, deletions, replacements and swaps of neighbours. Both are shorter than WORD_MAX. */
-static size_t
-edit_distance(const char *a, const char *b)
-{
-    size_t height = strlen(a), width = strlen(b), rows[3][WORD_MAX];
-
-    for (size_t i = 0; i <= height; i++) {
-        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *two_above = rows[(i + 1) % 3];
-
-        for (size_t j = 0; j <= width; j++) {
-            if (i == 0 || j == 0) {
-                row[j] = i + j;
-                continue;
-            }
-            size_t replaced = above[j - 1] + !is_same_letter(a[i - 1], b[j - 1]);
-            row[j] = MIN(replaced, MIN(above[j], row[j - 1]) + 1);
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                row[j] = MIN(row[j], two_above[j - 2] + 1);
-            }
-        }
-    }
-    return rows[height % 3][width];
-}
 
 typedef struct {
     const char *typed;
@@ -59,10 +30,10 @@ consider(Nearest *nearest, const char *word)
 {
     size_t length = strlen(nearest->typed);
 
-    if (length >= WORD_MAX || strlen(word) >= WORD_MAX || strcmp(word, nearest->typed) == 0) {
+    if (strcmp(word, nearest->typed) == 0) {
         return;
     }
-    size_t edits = edit_distance(nearest->typed, word);
+    size_t edits = q_edit_distance(nearest->typed, word);
     if (edits > MIN(EDITS_MAX, length / 3)) {
         if (length < ABBREVIATION_MIN || !g_str_has_prefix(word, nearest->typed)) {
             return;

@@ -240,7 +240,9 @@ add_storages(GPtrArray *flows, const FlowSources *sources, const char *node)
     for (guint i = 0; i < ids->len; i++) {
         const QSection *storage = storage_config_find(sources->storages, ids->pdata[i], NULL);
 
-        if (storage_section_is_disabled(storage) || !storage_section_is_on(storage, node)) {
+        /* Running VMs still use a storage that is inactive because of a faulty line. */
+        if (q_section_get_bool(storage, "disable", false)
+            || !storage_section_is_on(storage, node)) {
             continue;
         }
         g_autofree char *what = g_strdup_printf("storage '%s'", (const char *)ids->pdata[i]);

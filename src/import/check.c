@@ -1,6 +1,7 @@
 #include "import/check.h"
 #include <string.h>
 #include "backup/core/selection.h"
+#include "backup/job_fault.h"
 #include "backup/options.h"
 #include "base/sorted.h"
 #include "ha/core/rules/rules.h"
@@ -191,6 +192,7 @@ job_fault(const ImportCheck *check, const QSection *job, GHashTable *options, co
     char *fault = storage != NULL ? import_storage_fault(check, storage) : NULL;
     g_autoptr(GError) error = NULL;
 
+    fault = fault != NULL ? fault : backup_job_fault(job);
     if (fault != NULL) {
         return fault;
     }

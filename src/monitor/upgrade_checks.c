@@ -1,12 +1,17 @@
 #include "monitor/upgrade_checks.h"
 #include <glob.h>
 #include <string.h>
+#include "backup/job_fault.h"
 #include "base/datacenter_cfg.h"
 #include "base/section_config.h"
 #include "firewall/core/file.h"
 #include "guest/core/config.h"
+#include "guest/core/line_faults.h"
 #include "guest/core/pending.h"
+#include "ha/core/model/resource.h"
 #include "ha/core/rules/rules.h"
+#include "replication/core/job.h"
+#include "storage/core/storage_fault.h"
 #include "sys/file.h"
 
 enum { NAMED_MAX = 5 };
@@ -63,6 +68,36 @@ has_avoid_rule(const char *text, const char *unused)
         const HaRule *rule = rules->pdata[i];
 
         if (rule->avoids && !rule->disabled) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+has_faulty_vm_line(const char *text, const char *unused)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+
+    return guest_config_fault(config) != nullptr;
+}
+
+static bool
+has_faulty_section(const char *text, const char *unused)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const GPtrArray *sections = q_section_config_sections(config);
+
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+        const char *type = q_section_type(section);
+        g_autofree char *fault = q_is_word_of("vm ct", type)           ? ha_resource_fault(section)
+                                 : g_str_has_suffix(type, "-affinity") ? ha_rule_fault(section)
+                                 : g_str_equal(type, "local")  ? replication_job_fault(section)
+                                 : g_str_equal(type, "vzdump") ? backup_job_fault(section)
+                                                               : storage_fault_find(section);
+
+        if (fault != nullptr) {
             return true;
         }
     }
@@ -129,6 +164,12 @@ typedef struct {
 
 /* clang-format off */
 static const Check checks[] = {
+    { UPGRADE_FROM_0_5, "faulty-vm-line", { VMS, NULL, has_faulty_vm_line },
+      "A VM whose file has a faulty or commented line of a disk is not started, copied or destroyed",
+      "Correct or delete that line." },
+    { UPGRADE_FROM_0_5, "faulty-section", { "pve/{storage,replication,jobs,ha/resources,ha/rules}.cfg", NULL, has_faulty_section },
+      "A storage, job, HA resource or HA rule with an unknown key or another faulty line is inactive",
+      "Correct or delete the lines that 'pvecm doctor' names." },
     { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },
       "A node affinity rule with 'affinity negative' keeps its VMs off its nodes, so they may migrate",
       "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },

@@ -4,6 +4,7 @@
 #include "cfs/client/queries.h"
 #include "storage/base.h"
 #include "storage/core/ability.h"
+#include "storage/core/storage_fault.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/deadline.h"
@@ -184,6 +185,12 @@ storage_get(StorageSet *set, const char *id, GError **error)
 
     if (storage != NULL || section == NULL) {
         return storage;
+    }
+    if (q_section_get(section, STORAGE_FAULT_KEY, NULL) != NULL) {
+        q_set_error(error, Q_ERROR_IO,
+                    "storage '%s' is inactive until /etc/pve/storage.cfg is corrected: %s", id,
+                    q_section_get(section, STORAGE_FAULT_KEY, NULL));
+        return NULL;
     }
     if (storage_section_is_disabled(section)) {
         q_set_error(error, Q_ERROR_IO, "storage '%s' is disabled", id);

@@ -2,10 +2,12 @@
 #include "validate/validate_priv.h"
 #include <string.h>
 #include "guest/core/config_lines.h"
+#include "guest/core/line_faults.h"
 #include "guest/core/mapping.h"
 #include "guest/core/node_config.h"
 #include "guest/core/references.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/storage_fault.h"
 #include "storage/core/volume_id.h"
 
 #define CUSTOM_CPU "custom-"
@@ -83,6 +85,20 @@ check_option(int line, const char *key, const char *value, bool in_snapshot, gpo
     }
 }
 
+static void
+report_hidden_volume(Validation *check, const GuestConfig *config)
+{
+    const GuestLineFault *fault = guest_config_fault(config);
+
+    if (fault != NULL) {
+        problem_replace(check, fault->line, "the line %s, so the VM cannot be %s", fault->cause,
+                        fault->is_attached ? "started, replicated, backed up or migrated"
+                                           : "migrated, cloned or destroyed");
+    } else if (guest_section_is_empty(guest_config_main(config))) {
+        problem_add(check, 0, CONFIG_INVALID, "the file is empty, so the VM cannot be started");
+    }
+}
+
 void
 validate_vm(Validation *check)
 {
@@ -94,6 +110,7 @@ validate_vm(Validation *check)
     }
     g_autoptr(GuestConfig) config = guest_config_parse_lines(check->text, check_option, check);
     problem_add_warnings(check, guest_config_warnings(config));
+    report_hidden_volume(check, config);
     validate_reference(check, 0, "node", parts[1]);
 }
 
@@ -161,6 +178,7 @@ parse_storage(const QSectionConfig *file, const QSection *section, GPtrArray *wa
 static void
 check_storage(Validation *check, const QSection *storage)
 {
+    validate_inactive(check, storage, storage_fault_find(storage), "the storage is inactive");
     validate_reference_list(check, storage, "nodes", "node");
     check_volume(check, q_section_line_number(storage, "base", NULL),
                  q_section_get(storage, "base", ""));

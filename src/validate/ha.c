@@ -4,6 +4,7 @@
 #include "cfs/client/datacenter.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/fencing/fence_edit.h"
+#include "ha/core/model/resource.h"
 #include "ha/core/rules/rules.h"
 #include "ha/world/world.h"
 
@@ -65,6 +66,7 @@ parse_resource(const QSectionConfig *file, const QSection *section, GPtrArray *w
 static void
 check_resource(Validation *check, const QSection *resource)
 {
+    validate_inactive(check, resource, ha_resource_fault(resource), "HA leaves the VM alone");
     validate_reference(check, q_section_line_number(resource, NULL, NULL), "VM",
                        q_section_id(resource));
     validate_reference_list(check, resource, "group", "HA group");
@@ -111,7 +113,17 @@ parse_rule(const QSectionConfig *file, const QSection *section, GPtrArray *warni
 static void
 check_rule(Validation *check, const QSection *rule)
 {
-    check_as_rule(check, rule, rule);
+    char *fault = ha_rule_fault(rule);
+    g_auto(GStrv) nodes = q_split_list(fault != NULL ? q_section_get(rule, "nodes", "") : "");
+
+    if (fault == NULL) {
+        check_as_rule(check, rule, rule);
+    }
+    for (char **node = nodes; *node != NULL; node++) {
+        (*node)[strcspn(*node, ":")] = '\0';
+        validate_reference(check, q_section_line_number(rule, "nodes", NULL), "node", *node);
+    }
+    validate_inactive(check, rule, fault, "HA ignores the rule, and failback waits");
     check_sids(check, rule, "resources");
 }
 

@@ -2,6 +2,7 @@
 #include "validate/validate_priv.h"
 #include <string.h>
 #include "backup/core/selection.h"
+#include "backup/job_fault.h"
 #include "backup/options.h"
 #include "base/section_repeat.h"
 #include "notify/core/config.h"
@@ -20,6 +21,7 @@ check_replication(Validation *check, const QSection *job)
     uint32_t vmid;
     g_autofree char *id = replication_id_parse(q_section_id(job), &vmid, NULL);
 
+    validate_inactive(check, job, replication_job_fault(job), "the job is inactive");
     if (id != NULL && q_section_get(job, "remove_job", NULL) == NULL) {
         g_autofree char *name = g_strdup_printf("%u", vmid);
 
@@ -46,7 +48,8 @@ validate_replication(Validation *check)
         const QSection *job =
             g_strv_length(words) == 4 ? q_section_config_find(file, words[2]) : NULL;
 
-        if (!g_hash_table_contains(reported, warnings->pdata[i])) {
+        if (!g_hash_table_contains(reported, warnings->pdata[i])
+            && !g_str_has_prefix(warnings->pdata[i], "line ")) {
             problem_add_warning(check, job != NULL ? q_section_line_number(job, NULL, NULL) : 0,
                                 warnings->pdata[i]);
         }
@@ -101,6 +104,12 @@ check_backup_job(Validation *check, const QSection *job)
 
     if (!check_type(check, job, BACKUP_JOB_TYPE)) {
         return;
+    }
+    validate_inactive(check, job, backup_job_fault(job), "each run of the job fails");
+    if (backup_job_doubted_retention(job) != 0) {
+        problem_add(check, backup_job_doubted_retention(job), CONFIG_UNKNOWN,
+                    "backup job '%s' prunes nothing until this line is corrected or deleted",
+                    q_section_id(job));
     }
     for (const BackupOption *option = backup_options; option->name != NULL; option++) {
         const char *value = g_hash_table_lookup(options, option->name);

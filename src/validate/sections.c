@@ -1,4 +1,5 @@
 #include "validate/validate_priv.h"
+#include <string.h>
 #include "base/section_repeat.h"
 
 /* The parsers of section files name the section of a mistake, but not its line. The line is that of
@@ -22,6 +23,12 @@ parse_without(SectionParser parser, const QSection *section, const char *omitted
         }
     }
     parser(file, copy, warnings);
+    /* The copy has no line numbers. validate_inactive() reports such faults from the file. */
+    for (guint i = warnings->len; i-- > 0;) {
+        if (g_regex_match_simple("\\bline [0-9]+: ", warnings->pdata[i], G_REGEX_RAW, 0)) {
+            g_ptr_array_remove_index(warnings, i);
+        }
+    }
     return warnings;
 }
 
@@ -86,6 +93,20 @@ validate_sections(Validation *check, SectionParser parser, SectionCheck more)
             more(check, sections->pdata[i]);
         }
     }
+}
+
+void
+validate_inactive(Validation *check, const QSection *section, char *fault, const char *effect)
+{
+    char *cause;
+
+    if (fault == nullptr) {
+        return;
+    }
+    int line = (int)g_ascii_strtoll(fault + strlen("line "), &cause, 10);
+    problem_replace(check, line, "'%s: %s'%s, so %s", q_section_type(section),
+                    q_section_id(section), cause, effect);
+    g_free(fault);
 }
 
 void

@@ -89,6 +89,24 @@ problem_add(Validation *check, int line, ConfigProblemKind kind, const char *for
 }
 
 void
+problem_replace(Validation *check, int line, const char *format, ...)
+{
+    va_list args;
+
+    for (guint i = check->problems->len; i-- > 0;) {
+        const ConfigProblem *problem = check->problems->pdata[i];
+
+        if (problem->line == line && problem->kind != CONFIG_DANGLING) {
+            g_ptr_array_remove_index(check->problems, i);
+        }
+    }
+    va_start(args, format);
+    g_autofree char *text = g_strdup_vprintf(format, args);
+    va_end(args);
+    problem_add(check, line, CONFIG_INVALID, "%s", text);
+}
+
+void
 problem_add_warning(Validation *check, int line, const char *message)
 {
     static const char tolerated[] =

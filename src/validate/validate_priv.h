@@ -30,6 +30,9 @@ typedef struct {
 void problem_add(Validation *check, int line, ConfigProblemKind kind, const char *format, ...)
     G_GNUC_PRINTF(4, 5);
 
+/** problem_replace: a CONFIG_INVALID problem that says more than others about @line. */
+void problem_replace(Validation *check, int line, const char *format, ...) G_GNUC_PRINTF(3, 4);
+
 /** problem_add_warning: a parser's message; a leading "line N: " overrides @line. */
 void problem_add_warning(Validation *check, int line, const char *message);
 void problem_add_warnings(Validation *check, const GPtrArray *messages);
@@ -46,6 +49,11 @@ typedef void (*SectionCheck)(Validation *check, const QSection *section);
 
 /** validate_sections: checks the syntax, then each section with @parser and @more (nullable). */
 void validate_sections(Validation *check, SectionParser parser, SectionCheck more);
+
+/** validate_inactive: reports that @section is not applied, in place of other messages about that
+ *  line. @fault: (transfer full) (nullable): of q_section_fault(). @effect: "the job is inactive"
+ */
+void validate_inactive(Validation *check, const QSection *section, char *fault, const char *effect);
 
 /** validate_reference_list: the value of @key, if it is set, lists names of @kind. */
 void validate_reference_list(Validation *check, const QSection *section, const char *key,

@@ -19,7 +19,7 @@ shared_labs = {
   'two-nodes-rights': ['2', 'api-rights', 'storage-identity short', 'ha-migrate', 'ha-cache', 'pve-compat', 'confinement-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'logout', 'api-edges', 'replication-reversal', 'report short', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'host-checks-short', 'rolling-update-short', 'update-package short', 'preflight short', 'ha-rules',
-    'rooms-short', 'replication-sync-short', 'sdn'],
+    'rooms-short', 'faulty-lines', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'rejoin-short', 'replace-short'],
@@ -92,6 +92,8 @@ foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     depends: journal_fault, suite: 'lab-more', timeout: 900)
 endforeach
+test('faulty-lines-failover', find_program('faulty-lines.sh'), args: [meson.project_build_root(), 'failover'],
+  suite: 'lab-more', timeout: 900)
 test('forced-recovery-witness', find_program('forced-recovery-sync.sh'), args: [meson.project_build_root(), 'witness'],
   suite: 'lab-more', timeout: 900)
 foreach name : ['restic-tracking', 'restic-seeded']

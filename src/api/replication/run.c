@@ -125,6 +125,12 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
     if (job == NULL) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", args->id);
     }
+    if (job->fault != NULL && job->remove_job == NULL) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "job '%s' is inactive until /etc/pve/" REPLICATION_CFG
+                           " is corrected: %s",
+                           job->id, job->fault);
+    }
     if (job->disabled && job->remove_job == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled", job->id);
     }

@@ -3,6 +3,7 @@
 #include "base/round_trip.h"
 #include "base/section_config.h"
 #include "cfs/client/changes.h"
+#include "ha/core/model/resource.h"
 
 #define HA_RESOURCES "ha/resources.cfg"
 
@@ -238,7 +239,9 @@ guest_ha_read(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error)
         const QSection *section = sections->pdata[i];
 
         if (strcmp(q_section_type(section), "vm") == 0 && strcmp(q_section_id(section), id) == 0) {
-            const char *state = q_section_get(section, "state", "started");
+            g_autofree char *fault = ha_resource_fault(section);
+            const char *state =
+                fault != NULL ? "ignored" : q_section_get(section, "state", "started");
 
             ha->state = g_strdup(strcmp(state, "enabled") == 0 ? "started" : state);
             ha->managed = strcmp(state, "ignored") != 0 && !guest_ha_ignores_all(cfs);

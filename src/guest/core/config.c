@@ -74,6 +74,7 @@ guest_section_free(gpointer data)
         g_hash_table_unref(section->values);
         g_ptr_array_unref(section->verbatim);
         g_clear_pointer(&section->verbatim_keys, g_hash_table_unref);
+        g_clear_pointer(&section->shadowed, g_ptr_array_unref);
         g_clear_pointer(&section->remarks, g_hash_table_unref);
         g_free(section);
     }

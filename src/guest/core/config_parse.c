@@ -5,6 +5,8 @@
 /* Parses a VM's configuration file. Lines that are not understood are kept. */
 
 #define DISABLED_MARK " (disabled)" /* after a section header that is commented out */
+#define LOST_HEADER "#[header missing]"
+#define NOT_UNDERSTOOD "may be a disk, and is not understood"
 #define KEY_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z "_-"
 
 /* "KEY: VALUE", or a known key in another letter case, before a blank or with "=".
@@ -69,6 +71,27 @@ is_snapshot_name(const char *name)
            && g_ascii_strcasecmp(name, "pending") != 0;
 }
 
+static gboolean
+is_disk_key(gpointer key, gpointer value, gpointer unused)
+{
+    return guest_key_has_volume(guest_key_find(key, NULL));
+}
+
+/* Its lines may be all that names a volume. */
+static void
+keep_replaced_snapshot(GuestConfig *config, const char *name, int line)
+{
+    g_autofree char *key = NULL;
+    GuestSection *first = NULL;
+
+    g_hash_table_steal_extended(config->snapshots, name, (gpointer *)&key, (gpointer *)&first);
+    first->kind = SECTION_UNKNOWN;
+    g_free(first->name);
+    first->name = g_strdup_printf("#[%s]" DISABLED_MARK, name);
+    g_ptr_array_add(config->unknown, first);
+    guest_note_fault(config, (GuestLineFault){ line, false, "repeats the name of a snapshot" });
+}
+
 /* Puts @section in @table; one of that name that is there already loses. */
 static GuestSection *
 replace_section(GuestConfig *config, GHashTable *table, SectionKind kind, const char *name,
@@ -78,6 +101,11 @@ replace_section(GuestConfig *config, GHashTable *table, SectionKind kind, const 
 
     if (g_hash_table_contains(table, name)) {
         warn(config, line, "duplicate section [%s]; using the second", name);
+        const GuestSection *first = g_hash_table_lookup(table, name);
+        if (kind == SECTION_SNAPSHOT
+            && g_hash_table_find(first->values, is_disk_key, NULL) != NULL) {
+            keep_replaced_snapshot(config, name, line);
+        }
     }
     g_hash_table_insert(table, g_strdup(name), section);
     return section;
@@ -90,7 +118,7 @@ open_section(GuestConfig *config, const char *line, int number)
     g_autofree char *name =
         close != NULL ? g_strndup(line + 1, close - line - 1) : g_strdup(line + 1);
 
-    if (close != NULL && close[1] == '\0') {
+    if (*line == '[' && close != NULL && close[1] == '\0') {
         if (g_ascii_strcasecmp(name, "PENDING") == 0) {
             if (!guest_section_is_empty(config->pending)
                 || g_hash_table_size(config->deletions) > 0) {
@@ -141,8 +169,21 @@ append_description(GuestSection *section, const char *encoded)
 
 /* The description is decoded once, at the end of its section: per line it would be quadratic. */
 static void
-close_section(GuestSection *section)
+close_section(GuestConfig *config, GuestSection *section)
 {
+    guest_judge_suspects(config, section);
+    for (guint i = 0; i < config->suspects->len; i++) {
+        const GuestSuspect *suspect = &g_array_index(config->suspects, GuestSuspect, i);
+
+        /* As a part of the description, a disk's line would be encoded and forgotten. */
+        if (suspect->text[0] == '#' && suspect->is_fault) {
+            warn(config, suspect->fault.line, "'%s' is commented out", suspect->text);
+            keep_verbatim(section, suspect->text);
+        } else if (suspect->text[0] == '#') {
+            append_description(section, suspect->text + 1);
+        }
+    }
+    g_array_set_size(config->suspects, 0);
     if (section->encoded != NULL) {
         g_autofree char *encoded = g_string_free(g_steal_pointer(&section->encoded), FALSE);
 
@@ -207,6 +248,44 @@ take_remark(char **key, const char *raw, char **value)
     return g_strdup(remark);
 }
 
+/* @value replaces the earlier value of @key. */
+static void
+keep_shadowed(GuestConfig *config, GuestSection *section, const char *key, const char *value,
+              int number)
+{
+    const char *earlier = guest_get(section, key);
+    size_t length = strcspn(earlier, ",");
+    guint suspects = config->suspects->len;
+
+    if (strcspn(value, ",") == length && strncmp(earlier, value, length) == 0) {
+        return;
+    }
+    g_autofree char *line = g_strdup_printf("%s: %s", key, earlier);
+    guest_suspect_line(config, section, line, number, "repeats the key of another disk");
+    if (config->suspects->len > suspects) {
+        if (section->shadowed == NULL) {
+            section->shadowed = g_ptr_array_new_with_free_func(g_free);
+        }
+        g_ptr_array_add(section->shadowed, g_steal_pointer(&line));
+    }
+}
+
+/* A key that is not known, or a value that has swallowed the next line. */
+static void
+suspect_value(GuestConfig *config, const GuestSection *section, const GuestKey *row,
+              const char *line, const char *value, int number)
+{
+    if (row == NULL && (strpbrk(value, ":/") != NULL || g_ascii_tolower(*line) == 'p')) {
+        guest_suspect_line(config, section, line, number, NOT_UNDERSTOOD);
+    } else if (row != NULL && strstr(value, ": ") != NULL && strcmp(row->name, "args") != 0) {
+        g_autofree char *volume = guest_line_volume(strstr(value, ": "));
+
+        if (volume != NULL) {
+            guest_suspect_line(config, section, volume, number, NOT_UNDERSTOOD);
+        }
+    }
+}
+
 static void
 parse_value(GuestConfig *config, GuestSection *section, const char *line, char *key,
             const char *raw, int number)
@@ -237,10 +316,15 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
         g_ptr_array_add(config->warnings,
                         g_strdup_printf("line %d: %s: %s", number, name, error->message));
         keep_verbatim(section, line);
+        guest_suspect_line(config, section, line, number, NOT_UNDERSTOOD);
         return;
     }
+    suspect_value(config, section, row, line, kept, number);
     if (g_hash_table_contains(section->values, name)) {
         warn(config, number, "duplicate key '%s'; using the last", name);
+        if (guest_key_has_volume(row)) {
+            keep_shadowed(config, section, name, kept, number);
+        }
     }
     if (config->visit != NULL && section->kind != SECTION_SPECIAL) {
         config->visit(number, name, kept, section->kind == SECTION_SNAPSHOT, config->visit_data);
@@ -263,6 +347,21 @@ split_key(const char *line, const char **value)
                                                                         : NULL;
 }
 
+/* A command encodes the colons of a description, so only an editor writes "#scsi0: local:…". A
+ * restore by Proxmox VE does too, for a disk that was excluded from the backup. */
+static bool
+is_commented_disk(const char *line)
+{
+    const char *value;
+    g_autofree char *key = split_key(line + strspn(line, "# \t"), &value);
+    const GuestKey *row = key != NULL ? guest_key_find(key, NULL) : NULL;
+    size_t length = row != NULL ? strcspn(value, ", \t") : 0;
+
+    return guest_key_has_volume(row) && row->properties != guest_unused_rows
+           && strcspn(value, ":/") + 1 < length
+           && !q_matches(".*,(media=cdrom|backup=(0|no|off|false))\\b.*", value);
+}
+
 static void
 parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
 {
@@ -270,10 +369,20 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
 
     if (section->kind == SECTION_UNKNOWN) {
         keep_verbatim(section, line);
+        if (line[strspn(line, " \t")] != '#') {
+            guest_suspect_line(config, section, line, number, "is a disk of an unknown section");
+        }
         return;
     }
     if (*line == '#') {
-        append_description(section, line + 1);
+        guint suspects = config->suspects->len;
+
+        if (is_commented_disk(line)) {
+            guest_suspect_line(config, section, line, number, "is a disk, and is commented out");
+        }
+        if (config->suspects->len == suspects) {
+            append_description(section, line + 1);
+        }
         return;
     }
     if (strcmp(line, "tags:") == 0) { /* what Proxmox VE writes after the last tag is removed */
@@ -283,12 +392,14 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
     if (key == NULL) {
         warn(config, number, "'%s' is not 'KEY: VALUE'; the line is kept unchanged", line);
         keep_verbatim(section, line);
+        guest_suspect_line(config, section, line, number, NOT_UNDERSTOOD);
         return;
     }
     bool is_respelled = !g_str_has_prefix(line, key) || line[strlen(key)] != ':';
     if (is_respelled && g_hash_table_contains(section->values, key)) {
         warn(config, number, "'%s' is ignored: the option is already set above", line);
         keep_verbatim(section, line);
+        guest_suspect_line(config, section, line, number, "repeats the key of another disk");
         g_free(key);
         return;
     }
@@ -336,6 +447,38 @@ is_disabled_header(const GuestConfig *config, const GuestSection *section, char 
     return false;
 }
 
+/* Whether @lines[@at] begins a snapshot whose header is deleted or garbled. Its values must not
+ * replace those of @section. */
+static bool
+has_lost_header(const GuestSection *section, char **lines, int at)
+{
+    if (at == 0 || *lines[at - 1] != '\0' || section->kind == SECTION_UNKNOWN
+        || g_hash_table_size(section->values) == 0
+        || (section->kind == SECTION_SNAPSHOT && guest_get(section, "snaptime") == NULL)) {
+        return false;
+    }
+    for (char **line = lines + at; *line != NULL && **line != '\0'; line++) {
+        const char *text = *line + strspn(*line, " \t");
+
+        if (*text == '[' || commented_header(text) != NULL) {
+            break;
+        }
+        if (g_str_has_prefix(text, "snaptime:")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* "NAME]" */
+static bool
+has_lost_bracket(const char *line)
+{
+    size_t length = strspn(line, KEY_CHARACTERS G_CSET_DIGITS);
+
+    return length > 0 && strcmp(line + length, "]") == 0;
+}
+
 static GuestSection *
 open_disabled_section(GuestConfig *config, const char *line, int number)
 {
@@ -346,6 +489,19 @@ open_disabled_section(GuestConfig *config, const char *line, int number)
     warn(config, number, "'%s' is commented out; the lines of that section are ignored", line);
     g_ptr_array_add(config->unknown, section);
     return section;
+}
+
+/* The file ends within a key, so more lines may have followed. */
+static void
+suspect_end(GuestConfig *config, const GuestSection *section, char **lines)
+{
+    guint count = g_strv_length(lines);
+    const char *last = count > 0 ? lines[count - 1] : "";
+
+    if (g_ascii_islower(*last) && last[strspn(last, KEY_CHARACTERS G_CSET_DIGITS)] == '\0') {
+        guest_note_fault(
+            config, (GuestLineFault){ (int)count, section->kind == SECTION_MAIN, "is cut off" });
+    }
 }
 
 GuestConfig *
@@ -369,21 +525,36 @@ guest_config_parse_lines(const char *text, GuestLineFunc visit, gpointer data)
     config->snapshots = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, guest_section_free);
     config->unknown = g_ptr_array_new_with_free_func(guest_section_free);
     config->warnings = g_ptr_array_new_with_free_func(g_free);
+    config->suspects = g_array_new(FALSE, FALSE, sizeof(GuestSuspect));
+    g_array_set_clear_func(config->suspects, guest_suspect_clear);
     GuestSection *section = config->main;
     for (int i = 0; lines[i] != NULL; i++) {
         /* A snapshot's values must not count for the guest because its head is indented. */
         char *line = lines[i] + strspn(lines[i], " \t");
 
-        if (*line == '[') {
-            close_section(section);
+        if (*line == '[' || has_lost_bracket(line)) {
+            close_section(config, section);
+
+            bool interrupts = section->kind == SECTION_MAIN && (i == 0 || *lines[i - 1] != '\0');
             section = open_section(config, line, i + 1);
+            section->may_be_main =
+                section->kind == SECTION_UNKNOWN
+                && (interrupts || strpbrk(line, G_CSET_a_2_z G_CSET_A_2_Z) == NULL);
         } else if (is_disabled_header(config, section, lines, i)) {
-            close_section(section);
+            close_section(config, section);
             section = open_disabled_section(config, line, i + 1);
         } else if (*line != '\0') {
+            if (has_lost_header(section, lines, i)) {
+                close_section(config, section);
+                warn(config, i + 1, "%s", "a snapshot has no header [NAME]; its lines are ignored");
+                section = guest_section_new(SECTION_UNKNOWN, LOST_HEADER DISABLED_MARK);
+                g_ptr_array_add(config->unknown, section);
+            }
             parse_line(config, section, section->kind == SECTION_UNKNOWN ? lines[i] : line, i + 1);
         }
     }
-    close_section(section);
+    suspect_end(config, section, lines);
+    close_section(config, section);
+    g_clear_pointer(&config->suspects, g_array_unref);
     return config;
 }

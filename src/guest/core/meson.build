@@ -1,8 +1,8 @@
 guest_core = static_library('guest-core',
-  'balloon.c', 'clone.c', 'cloudinit.c', 'config.c', 'config_parse.c', 'config_write.c', 'drive.c', 'efi_vars.c',
+  'balloon.c', 'clone.c', 'cloudinit.c', 'config.c', 'config_parse.c', 'config_write.c', 'line_faults.c', 'drive.c', 'efi_vars.c',
   'empty_value.c', 'machine.c', 'mapping.c', 'migration.c', 'migration_progress.c', 'monitor_command.c', 'no_effect.c', 'node_config.c',
   'ceph_keyring.c', 'confine_rule.c', 'option_parts.c',
-  'ovf.c', 'pending.c', 'properties.c', 'references.c', 'round_trip.c', 'schema.c', 'snapshot.c', 'tags.c', 'volumes.c',
+  'ovf.c', 'pending.c', 'properties.c', 'references.c', 'schema.c', 'snapshot.c', 'tags.c', 'volumes.c',
   dependencies: base_dep)
 # QEMU's command line is built from the configuration, which knows nothing of it.
 guest_core_command = static_library('guest-core-command',

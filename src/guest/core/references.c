@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"
+#include "guest/core/line_faults.h"
 
 #define VOLUME_KEYS "ide sata scsi virtio efidisk tpmstate unused vmstate cdrom rootfs mp"
 
@@ -154,6 +155,8 @@ guest_references(const char *text, bool *destroyed)
             continue;
         }
         /* Every spelling that the parser of a configuration accepts is a reference. */
+        g_autofree char *stray = special || line[0] == '#' ? NULL : guest_line_volume(line);
+        guint known = references->len;
         const char *value = special ? NULL : q_text_option_split(line);
         if (value != NULL) {
             place.key = line;
@@ -161,6 +164,11 @@ guest_references(const char *text, bool *destroyed)
                 locked = strcmp(value, "destroyed") == 0;
             }
             add_line(references, place, value);
+        }
+        if (stray != NULL && references->len == known
+            && (value == NULL || !q_is_word_of("description args fleecing-images", line))) {
+            place.key = (char *)"a faulty line";
+            add_drive(references, place, stray);
         }
     }
     if (destroyed != NULL) {

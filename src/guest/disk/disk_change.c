@@ -8,6 +8,7 @@
 #include "guest/device/agent.h"
 #include "guest/disk/copy.h"
 #include "guest/disk/plug.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/operation/stored.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"
@@ -709,7 +710,8 @@ guest_rescan(const GuestCall *call, bool dry_run, GError **error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;
 
-    if (set == NULL) {
+    /* A disk whose line is faulty would be listed as unused. */
+    if (set == NULL || !disk_faults_check(call, DISK_USE_REMOVAL, error)) {
         return false;
     }
     g_autoptr(GPtrArray) journal = storage_journal_entries(call->cfs, error);

@@ -105,7 +105,9 @@ disk_faults_confirm(const GuestCall *call, DiskUse use, int64_t since_ms, GError
 bool
 disk_faults_check_start(const GuestCall *call, const GuestSection *section, GError **error)
 {
-    g_auto(DiskProbe) probe = { .call = call, .use = DISK_USE_START, .section = section };
+    g_auto(DiskProbe) probe = { .call = call,
+                                .use = section != nullptr ? DISK_USE_START : DISK_USE_PREPARATION,
+                                .section = section };
 
     if (consult(&probe, error)) {
         return true;

@@ -22,6 +22,7 @@
 
 /** disk_faults_check_start: after the pre-start hook, which may provide the disks of @section. A
  *  start by HA returns a refusal only once the LRM knows the fault, so that it spends no attempt.
+ *  @section: NULL for the check before, DISK_USE_PREPARATION
  */
 [[nodiscard]] bool disk_faults_check_start(const GuestCall *call, const GuestSection *section,
                                            GError **error);

@@ -9,6 +9,10 @@
 #define BACKUP DISK_USE_BACKUP
 #define REPLICATION DISK_USE_REPLICATION
 #define RECOVERY DISK_USE_RECOVERY
+#define PREPARATION DISK_USE_PREPARATION
+#define REMOVAL DISK_USE_REMOVAL
+#define NEEDS_ALL_DISKS                                                                            \
+    (PREPARATION | START | COPY | MIGRATION | OFFLINE_MIGRATION | BACKUP | REPLICATION)
 
 #define CHECK_BOTH_DISKS                                                                           \
     "Do as the message says. If the VM was running, it may have used the other disk meanwhile, "   \
@@ -17,6 +21,12 @@
 /* The rows run in this order, and the first refusal is reported. */
 /* clang-format off */
 const DiskFaultRow disk_fault_rows[] = {
+    { "faulty-line", faulty_line_detect, NEEDS_ALL_DISKS | REMOVAL,
+      "Correct the VM's configuration. Nothing is deleted meanwhile." },
+
+    { "unlisted-disk", unlisted_disk_detect, NEEDS_ALL_DISKS,
+      "Do as the message says. Nothing is deleted meanwhile." },
+
     { DISK_FAULT_CORRUPT, corrupt_image_detect, COPY | MIGRATION | BACKUP | RECOVERY,
       "Stop the VM, or detach that disk.",
       .is_polled = corrupt_is_logged },

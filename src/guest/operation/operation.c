@@ -300,7 +300,8 @@ settle(Operation *operation, GError **error)
 }
 
 /* A start and a resume consult the table themselves: a hook script may provide the disks first, and
- * a resume has the row of a pause. */
+ * a resume has the row of a pause. So does replication, when it lists its volumes: a session must
+ * be able to take over a mirror, and a job must record its failure. */
 static DiskUse
 use_of_disks(const OperationRow *row)
 {
@@ -309,8 +310,9 @@ use_of_disks(const OperationRow *row)
         [OPERATION_CLONE_STOPPED] = DISK_USE_COPY,
         [OPERATION_MIGRATE] = DISK_USE_MIGRATION,
         [OPERATION_BACKUP] = DISK_USE_BACKUP,
-        [OPERATION_REPLICATE] = DISK_USE_REPLICATION,
-        [OPERATION_SYNC] = DISK_USE_REPLICATION,
+        [OPERATION_TEMPLATE] = DISK_USE_COPY,
+        [OPERATION_ROLLBACK] = DISK_USE_REMOVAL,
+        [OPERATION_DESTROY] = DISK_USE_REMOVAL,
     };
     DiskUse use = uses[row - operation_row(0)];
 

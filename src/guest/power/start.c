@@ -820,7 +820,8 @@ start_inside(Start *start, GError **error)
     if (guest_is_guarded(call)) {
         wait_for_storages(call, start->file->config);
     }
-    if (!check_disks(start, false, error) || !claim_disks(start, error)) {
+    if (!disk_faults_check_start(call, NULL, error) || !check_disks(start, false, error)
+        || !claim_disks(start, error)) {
         return false;
     }
     start->config = start->file->config;

@@ -11,6 +11,7 @@
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/volume_file.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/storage_fault.h"
 #include "storage/core/type.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -22,6 +23,15 @@ typedef enum { REACH_LOCAL, REACH_KERNEL_CLIENT, REACH_UNBLOCKABLE } Reach;
 
 /* ------------------------------------------------------------------ storage.cfg */
 
+/* The faulty line may be the one that says so. */
+static bool
+may_be_shared(const QSection *section)
+{
+    g_autofree char *fault = storage_fault_find(section);
+
+    return fault != NULL || storage_section_is_shared(section);
+}
+
 static char *
 shared_path(const QSection *section)
 {
@@ -31,7 +41,7 @@ shared_path(const QSection *section)
         return path != NULL ? g_strdup(path)
                             : g_strdup_printf("/mnt/pve/%s", q_section_id(section));
     }
-    return q_section_get_bool(section, "shared", false) ? g_strdup(path) : NULL;
+    return may_be_shared(section) ? g_strdup(path) : NULL;
 }
 
 /* Several storages can name one volume group. */
@@ -41,8 +51,7 @@ is_shared_group(const GPtrArray *sections, const char *group)
     for (guint i = 0; i < sections->len; i++) {
         const QSection *section = sections->pdata[i];
 
-        if (strcmp(q_section_get(section, "vgname", ""), group) == 0
-            && storage_section_is_shared(section)) {
+        if (strcmp(q_section_get(section, "vgname", ""), group) == 0 && may_be_shared(section)) {
             return true;
         }
     }

@@ -1,5 +1,7 @@
 #include <string.h>
 #include "base/presence.h"
+#include "base/datacenter_cfg.h"
+#include "base/datacenter_good.h"
 #include "guest/node/steward.h"
 #include "ha/core/model/status.h"
 #include "ha/world/mirror_priv.h"
@@ -52,6 +54,10 @@ take_file(HaMirror *mirror, const char *path, JsonObject *ok)
     HaFile *file = g_new0(HaFile, 1);
     file->text = cfs_json_content(ok);
     file->version = version;
+    if (old != NULL && strcmp(path, DATACENTER_FILE) == 0) {
+        g_autofree char *written = file->text;
+        file->text = datacenter_keep_good(written, old->text);
+    }
     g_hash_table_replace(mirror->files, g_strdup(path), file);
     note_change(mirror, path);
 }

@@ -177,6 +177,11 @@ config_of_section(const QSection *section, GPtrArray *warnings)
     for (guint i = 0; i < found->len; i++) {
         complain(warnings, section, "%s", (char *)found->pdata[i]);
     }
+    g_autofree char *fault = ha_resource_fault(section);
+    if (fault != NULL) {
+        config->state = HA_REQUEST_IGNORED;
+        complain(warnings, section, "%s; the service is left alone", fault);
+    }
     return config;
 }
 

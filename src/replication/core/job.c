@@ -1,7 +1,15 @@
 #include "replication/core/job.h"
 #include <string.h>
 #include "base/json.h"
+#include "base/property_string.h"
+#include "base/section_fault.h"
+#include "base/section_lines.h"
 #include "replication/core/calendar.h"
+
+/* A job with the default of a harmless key protects its VM better than an inactive one. */
+#define DEFINING_KEYS "target source remove_job"
+#define FLAGS "disable sync"
+#define HARMLESS_KEYS "comment schedule rate sync-timeout verify-schedule"
 
 void
 replication_job_free(ReplicationJob *job)
@@ -14,6 +22,7 @@ replication_job_free(ReplicationJob *job)
         g_free(job->comment);
         g_free(job->source);
         g_free(job->remove_job);
+        g_free(job->fault);
         g_free(job);
     }
 }
@@ -123,6 +132,22 @@ read_verify_schedule(ReplicationJob *job, const QSection *section, GPtrArray *wa
     }
 }
 
+static bool
+has_valid_removal(const QSection *section)
+{
+    return q_is_word_of("local full", q_section_get(section, "remove_job", ""));
+}
+
+char *
+replication_job_fault(const QSection *section)
+{
+    if (q_section_get(section, "remove_job", NULL) != NULL && !has_valid_removal(section)) {
+        return g_strdup_printf("line %d: 'remove_job' must be local or full",
+                               q_section_line_number(section, "remove_job", NULL));
+    }
+    return q_section_fault(section, &(QSectionKeys){ DEFINING_KEYS, FLAGS, HARMLESS_KEYS });
+}
+
 static ReplicationJob *
 job_of(const QSection *section, GPtrArray *warnings)
 {
@@ -136,9 +161,7 @@ job_of(const QSection *section, GPtrArray *warnings)
                  "is ignored: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
         return NULL;
     }
-    q_section_check_keys(
-        section, "target schedule rate comment source remove_job sync-timeout verify-schedule",
-        "disable sync", warnings);
+    q_section_check_keys(section, DEFINING_KEYS " " HARMLESS_KEYS, FLAGS, warnings);
     read_times(job, section, warnings);
     read_sync(job, section, warnings);
     read_verify_schedule(job, section, warnings);
@@ -147,8 +170,14 @@ job_of(const QSection *section, GPtrArray *warnings)
         job->comment = g_strdup(comment);
     }
     job->source = g_strdup(q_section_get(section, "source", NULL));
-    job->remove_job = g_strdup(q_section_get(section, "remove_job", NULL));
-    job->disabled = q_section_get_bool(section, "disable", false);
+    if (has_valid_removal(section)) {
+        job->remove_job = g_strdup(q_section_get(section, "remove_job", NULL));
+    }
+    job->fault = replication_job_fault(section);
+    job->disabled = job->fault != NULL || q_section_get_bool(section, "disable", false);
+    if (job->fault != NULL && warnings != NULL) {
+        g_ptr_array_add(warnings, g_strdup_printf("%s; job '%s' is inactive", job->fault, job->id));
+    }
     return g_steal_pointer(&job);
 }
 
@@ -213,6 +242,24 @@ replication_jobs(const QSectionConfig *config, GPtrArray *warnings)
     g_ptr_array_sort(jobs, by_guest);
     keep_first_sync(jobs, warnings);
     return jobs;
+}
+
+bool
+replication_job_may_exist(const char *text, const char *id)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    g_autoptr(GPtrArray) jobs = replication_jobs(config, NULL);
+    g_autofree char *header = g_strdup_printf("^[ \\t#;/]+local[ \\t]*:?[ \\t]*%s\\b", id);
+    bool is_faulty =
+        q_section_config_has_strays(config) || jobs->len < q_section_config_sections(config)->len;
+
+    /* The lines of a job without a header count for the job above it. */
+    for (guint i = 0; i < jobs->len; i++) {
+        is_faulty = is_faulty || ((const ReplicationJob *)jobs->pdata[i])->fault != NULL;
+    }
+    return is_faulty
+           || g_regex_match_simple(header, text, G_REGEX_MULTILINE | G_REGEX_CASELESS | G_REGEX_RAW,
+                                   0);
 }
 
 ReplicationJob *

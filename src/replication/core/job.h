@@ -21,8 +21,9 @@ typedef struct {
     char *source;     /* where the job last saw the guest, or NULL */
     char *remove_job; /* "local", "full": it is to go; or NULL */
     double rate_mb_s; /* 10^6 bytes; 0: no limit */
-    bool disabled;
-    bool sync; /* writes wait for the target, for at most sync_timeout_s */
+    char *fault;      /* (nullable): replication_job_fault() */
+    bool disabled;    /* also by a fault */
+    bool sync;        /* writes wait for the target, for at most sync_timeout_s */
     int sync_timeout_s;
     char *verify_schedule; /* (nullable) */
 } ReplicationJob;
@@ -39,6 +40,14 @@ char *replication_id_parse(const char *text, uint32_t *vmid, uint32_t *number);
  *  Sections that make no sense are left out, likewise the second of a guest to one target;
  * @warnings (nullable) says why. */
 GPtrArray *replication_jobs(const QSectionConfig *config, GPtrArray *warnings);
+
+/** replication_job_fault: (transfer full) (nullable): as q_section_fault(). The job is inactive. */
+char *replication_job_fault(const QSection *section);
+
+/** replication_job_may_exist: @text, the file, has no valid job @id, but does not prove that it was
+ *  removed: the job is commented out, or a line is faulty that may have been its header (D3). */
+bool replication_job_may_exist(const char *text, const char *id);
+
 ReplicationJob *replication_jobs_find(GPtrArray *jobs, const char *id); /* borrowed, or NULL */
 
 /** replication_job_peer: (nullable): the node with the replica, if the VM is on @home. Just after a

@@ -1,6 +1,7 @@
 #include "replication/replica/orphan.h"
 #include <string.h>
 #include "block/image.h"
+#include "cfs/client/queries.h"
 #include "guest/config/branches.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
@@ -62,6 +63,37 @@ is_lost(CfsClient *cfs, const Replica *replica, const char *owner)
            || (owner != NULL && is_away(nodes, owner, false));
 }
 
+/* A job for a VM or a node that does not exist may be a mistyped one. */
+static bool
+has_mistyped_job(CfsClient *cfs, const Replica *replica, GPtrArray *jobs)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *nodes = members != NULL ? q_json_object(members, "nodelist") : NULL;
+
+    for (guint i = 0; nodes != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        bool is_for_here = strcmp(job->target, cfs_client_node(cfs)) == 0;
+        g_autofree char *owner = is_for_here ? guest_find_node(cfs, job->vmid, NULL) : NULL;
+
+        if (is_for_here
+                ? owner == NULL
+                : job->vmid == replica->vmid && !json_object_has_member(nodes, job->target)) {
+            return true;
+        }
+    }
+    return nodes == NULL;
+}
+
+/* D3: only a file that is understood proves that a job was removed. */
+static bool
+may_have_job(CfsClient *cfs, const Replica *replica, GPtrArray *jobs)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, REPLICATION_CFG, NULL, NULL);
+
+    return text == NULL || replication_job_may_exist(text, replica->job)
+           || has_mistyped_job(cfs, replica, jobs);
+}
+
 /* The images of a copy are where the guest's own would be: surely a copy, and nobody's? */
 static bool
 is_orphan(CfsClient *cfs, const Replica *replica, GPtrArray *jobs, bool over)
@@ -79,7 +111,8 @@ is_orphan(CfsClient *cfs, const Replica *replica, GPtrArray *jobs, bool over)
         .now_s = q_clock_wall_s() + (over ? REPLICA_MOVE_S : 0),
     };
 
-    return replica_is_nobodys(replica, &world);
+    return replica_is_nobodys(replica, &world)
+           && (world.of_move || world.destroyed || !may_have_job(cfs, replica, jobs));
 }
 
 GPtrArray *

@@ -14,6 +14,7 @@
 #include "cluster/tunnel_bypass.h"
 #include "guest/device/agent.h"
 #include "guest/core/volumes.h"
+#include "guest/fault/disk_faults.h"
 #include "guest/power/lifecycle.h"
 #include "replication/replica/claim.h"
 #include "replication/core/plan.h"
@@ -189,6 +190,11 @@ goes_as_file(const Run *run, const char *volid)
 bool
 run_find_volumes(Run *run, GError **error)
 {
+    GuestCall call = replication_call(run->run->cfs, run->job->vmid);
+
+    if (!run_migrates(run) && !disk_faults_check(&call, DISK_USE_REPLICATION, error)) {
+        return false;
+    }
     run->set = storage_set_read(run->run->cfs, error);
     run->volumes = run->set != NULL ? replication_present_volumes(
                        run->set, run->file->config, run->job->vmid, run_migrates(run), error)

@@ -135,7 +135,9 @@ sync_job_status(CfsClient *cfs, const ReplicationJob *job)
         record = sync_record_parse(NULL);
         reason = error->message;
     } else if (!sync_job_is_active(job)) {
-        reason = job->disabled ? "the job is disabled" : "the job is being removed";
+        reason = job->fault != NULL ? "the job has a faulty line"
+                 : job->disabled    ? "the job is disabled"
+                                    : "the job is being removed";
     } else if (record->in_sync && !applies(cfs, record, job)) {
         reason = "the VM is on another node now";
     } else if (!record->in_sync && record->reason == NULL) {

@@ -2,6 +2,8 @@
 #include <unistd.h>
 #include "cfs/client/queries.h"
 #include "guest/core/snapshot.h"
+#include "guest/fault/disk_faults.h"
+#include "replication/state/call.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_check.h"
 #include "replication/replica/points.h"
@@ -148,7 +150,11 @@ find_vm_change(Steady *steady, CfsClient *cfs)
         return NULL;
     }
     if (!sync_session_has_volumes(session, set, file)) {
-        return "the VM's disks have changed";
+        GuestCall call = replication_call(cfs, session->vmid);
+
+        /* A faulty file changes nothing in QEMU, so the replica still gets every write. */
+        return disk_faults_check(&call, DISK_USE_REPLICATION, NULL) ? "the VM's disks have changed"
+                                                                    : NULL;
     }
     const char *lock = guest_get(guest_config_main(file->config), "lock");
     steady->is_locked = lock != NULL && strcmp(lock, "backup") != 0;

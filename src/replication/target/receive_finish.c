@@ -1,4 +1,5 @@
 #include "guest/config/file.h"
+#include "guest/core/line_faults.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/filter.h"
 #include "guest/volume/disks.h"
@@ -43,6 +44,9 @@ shed(Receiver *receiver)
     }
     g_autoptr(GuestFile) file =
         guest_file_read(receiver->cfs, receiver->source, receiver->vmid, &cause);
+    if (file != NULL && guest_config_fault(file->config) != NULL) {
+        return; /* D3: the faulty line may name one of them */
+    }
     g_autoptr(GPtrArray) named =
         file != NULL ? guest_disks_owned(file->config, receiver->vmid) : NULL;
 

@@ -13,7 +13,9 @@ typedef enum : uint32_t {
     DISK_USE_OFFLINE_MIGRATION = 1 << 4, /* of the stopped VM */
     DISK_USE_BACKUP = 1 << 5,
     DISK_USE_REPLICATION = 1 << 6,
-    DISK_USE_RECOVERY = 1 << 7, /* predictions expect no other node to start it from this disk */
+    DISK_USE_RECOVERY = 1 << 7,    /* predictions expect no other node to start it from this disk */
+    DISK_USE_PREPARATION = 1 << 8, /* of a start: before it takes over replicas or runs a hook */
+    DISK_USE_REMOVAL = 1 << 9,     /* a destruction, rollback or rescan, which gives up volumes */
 } DiskUse;
 
 #define DISK_FAULT_CORRUPT "corrupt" /* the kind for which HA may use a replica */

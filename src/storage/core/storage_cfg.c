@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/sorted.h"
+#include "storage/core/storage_fault.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
 
@@ -69,6 +70,21 @@ valid_value(StorageConfig *config, const QSection *section, const char *name)
     return value;
 }
 
+static void
+apply_faults(StorageConfig *config, const QSection *written, QSection *storage)
+{
+    g_autofree char *fault = storage_fault_find(written);
+
+    if (fault != NULL) {
+        q_section_set(storage, STORAGE_FAULT_KEY, fault);
+        warn(config, "%s; storage '%s' is inactive", fault, q_section_id(written));
+    }
+    /* Otherwise the retention of vzdump.conf would apply. */
+    if (storage_retention_is_doubted(written)) {
+        q_section_set(storage, "prune-backups", "keep-all=1");
+    }
+}
+
 /* Adds the valid keys of @section to the storages, unless the section as a whole is invalid. */
 static void
 add_storage(StorageConfig *config, const QSection *section)
@@ -109,6 +125,7 @@ add_storage(StorageConfig *config, const QSection *section)
             q_section_set(storage, keys->pdata[i], value);
         }
     }
+    apply_faults(config, section, storage);
 }
 
 /* `local` is the node's own folder whatever the file says, or fails to say. */
@@ -454,7 +471,8 @@ storage_config_remove(StorageConfig *config, const char *id, GError **error)
 bool
 storage_section_is_disabled(const QSection *section)
 {
-    return q_section_get_bool(section, "disable", false);
+    return q_section_get_bool(section, "disable", false)
+           || q_section_get(section, STORAGE_FAULT_KEY, NULL) != NULL;
 }
 
 bool

@@ -1,4 +1,4 @@
-foreach name : ['balloon', 'block_address', 'cloudinit', 'compat', 'config', 'confine', 'cpu_features', 'machine', 'mapping', 'migration', 'monitor_command', 'pending', 'plug', 'references', 'rehearsal', 'round_trip', 'schema', 'snapshot', 'tags']
+foreach name : ['balloon', 'block_address', 'cloudinit', 'compat', 'config', 'confine', 'cpu_features', 'line_faults', 'machine', 'mapping', 'migration', 'monitor_command', 'pending', 'plug', 'references', 'rehearsal', 'round_trip', 'schema', 'snapshot', 'tags']
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: [guest_core_dep, storage_core_dep]),
     suite: 'unit', env: test_env, protocol: 'tap', timeout: 300)
 endforeach

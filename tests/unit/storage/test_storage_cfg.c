@@ -13,7 +13,8 @@ test_kept(void)
     g_autofree char *text = storage_config_text(config);
 
     g_assert_cmpstr(text, ==, file);
-    g_assert_cmpuint(storage_config_warnings(config)->len, ==, 2); /* a type and a key */
+    g_assert_cmpuint(storage_config_warnings(config)->len, ==,
+                     3); /* a type, a key and its effect */
 }
 
 static void

@@ -217,7 +217,8 @@ round_rebalance(HaRound *round)
 {
     const HaDatacenter *datacenter = round->world->datacenter;
 
-    if (round->usage_mode == HA_USAGE_BASIC || !datacenter->auto_rebalance || anything_moves(round))
+    if (round->usage_mode == HA_USAGE_BASIC || !datacenter->auto_rebalance
+        || round->crm->lacks_rules || anything_moves(round))
         return;
     double before = ha_usage_imbalance(round->usage);
     if (before <= datacenter->threshold) {

@@ -239,6 +239,9 @@ explain_rules(Explain *explain, const char *sid)
         else
             explain_say(explain, "rule '%s' (%s) is in force", rule->id, kind);
     }
+    if (ha_rules_are_incomplete(explain->world->rules_text))
+        explain_say(explain, "failback and rebalancing wait until ha/rules.cfg is corrected: "
+                             "see 'ha-manager rules config'");
     if (explain->config != NULL && !explain->config->failback)
         explain_say(
             explain,

@@ -1,5 +1,7 @@
 #include "ha/core/model/resource.h"
 #include <string.h>
+#include "base/section_fault.h"
+#include "base/section_lines.h"
 #include "ha/core/model/json_out.h"
 
 /* ------------------------------------------------------------------ state */
@@ -40,7 +42,7 @@ loss_parse(const QField *field, const char *text, void *member)
         return NULL;
     }
     *(int64_t *)member = HA_LOSS_AUTO;
-    return g_strdup("max-loss is not a number of seconds, 'auto' or 'unlimited'; using auto");
+    return g_strdup("max-loss is not a number of seconds, 'auto' or 'unlimited'");
 }
 
 static void
@@ -204,3 +206,22 @@ const QField ha_resource_options[] = {
     { 0 },
 };
 /* clang-format on */
+
+char *
+ha_resource_fault(const QSection *section)
+{
+    /* With the default of a harmless key, HA neither moves nor stops a working VM. Proxmox VE
+     * writes `auto-rebalance`. */
+    static const char harmless[] =
+        "max_restart max_relocate probe storage-loss network-loss on-poweroff auto-rebalance";
+    g_autoptr(GString) known = g_string_new("state");
+
+    for (const QField *option = ha_resource_options + 1; option->name != nullptr; option++) {
+        g_string_append(g_string_append_c(known, ' '), option->name);
+    }
+    if (!loss_check(q_section_get(section, "max-loss", "auto"), nullptr)) {
+        return g_strdup_printf("line %d: the value of 'max-loss' is invalid",
+                               q_section_line_number(section, "max-loss", nullptr));
+    }
+    return q_section_fault(section, &(QSectionKeys){ known->str, "failback", harmless });
+}

@@ -653,8 +653,10 @@ round_compile_rules(HaRound *round)
     g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes);
     for (guint i = 0; i < warnings->len; i++)
         round_report(round, NULL, "rules: %s", (char *)warnings->pdata[i]);
+    crm->lacks_rules = warnings->len > 0 && ha_rules_are_incomplete(round->rules_text);
     for (guint i = 0; i < problems->len; i++) {
         const HaRuleProblem *problem = problems->pdata[i];
+        crm->lacks_rules = crm->lacks_rules || g_str_equal(problem->reason, HA_RULE_MISTYPED_NODE);
         round_report(round, NULL, "rule '%s' is not in force: %s", problem->id, problem->text);
     }
     ha_affinity_free(crm->affinity);

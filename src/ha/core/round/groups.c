@@ -24,14 +24,21 @@ round_has_groups(const HaRound *round)
     return q_section_config_sections(groups)->len > 0;
 }
 
-bool
-round_failback(HaRound *round, const HaConfig *config)
+static bool
+configured_failback(HaRound *round, const HaConfig *config)
 {
     if (config->group == NULL || round->groups_text == NULL)
         return config->failback;
     g_autoptr(QSectionConfig) groups = parse_groups(round);
     const QSection *group = q_section_config_find(groups, config->group);
     return group != NULL ? !q_section_get_bool(group, "nofailback", false) : config->failback;
+}
+
+/* A rule that is left out may be the one that keeps the VM where it is. */
+bool
+round_failback(HaRound *round, const HaConfig *config)
+{
+    return !round->crm->lacks_rules && configured_failback(round, config);
 }
 
 /* The services of @group, comma-separated; NULL if it has none. */
@@ -218,7 +225,7 @@ convert(HaRound *round)
         const HaConfig *config = round_config(round, sids->pdata[i]);
         if (config->group == NULL)
             continue;
-        bool failback = round_failback(round, config);
+        bool failback = configured_failback(round, config);
         HaChange *change = ha_commit_add(round->commit, HA_CHANGE_DROP_GROUP, config->sid);
         change->text = failback ? NULL : g_strdup("nofailback");
         change->version = round->world->resources_version;

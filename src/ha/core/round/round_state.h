@@ -55,6 +55,7 @@ struct Crm {
     GHashTable *last_seen;  /* node -> int64_t *: ms */
     HaAffinity *affinity;   /* or NULL: not compiled yet */
     char *rules_text;       /* that it was compiled from */
+    bool lacks_rules;       /* ha_rules_are_incomplete(): no VM migrates for a mere preference */
     char *groups_text;
     uint64_t resources_version; /* which service is in which group */
     int imbalance_rounds;

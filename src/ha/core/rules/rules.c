@@ -1,6 +1,8 @@
 #include "ha/core/rules/rules.h"
 #include <stdlib.h>
 #include <string.h>
+#include "base/section_fault.h"
+#include "base/section_lines.h"
 #include "base/sorted.h"
 
 /* Parses rules.cfg. rules_check.c finds conflicts, affinity.c compiles the rules. */
@@ -124,6 +126,24 @@ parse_resource_rule(HaRule *rule, const QSection *section, GError **error)
     return true;
 }
 
+char *
+ha_rule_fault(const QSection *section)
+{
+    /* Proxmox VE has written `order` into the file. The API refuses the other type's keys. */
+    static const QSectionKeys of_nodes = { "resources nodes affinity", "strict disable",
+                                           "order digest scope" };
+    static const QSectionKeys of_resources = { "resources affinity scope", "strict disable",
+                                               "order digest" };
+    bool is_node_rule = g_str_equal(q_section_type(section), "node-affinity");
+    int line = is_node_rule ? q_section_doubted_line(section, "affinity") : 0;
+    char *fault = q_section_fault(section, is_node_rule ? &of_nodes : &of_resources);
+
+    return fault != nullptr || line == 0
+               ? fault
+               : g_strdup_printf("line %d: without 'affinity', the rule may mean its opposite",
+                                 line);
+}
+
 static HaRule *
 parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
 {
@@ -135,12 +155,16 @@ parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
                     "rule '%s': type '%s': expected node-affinity or resource-affinity", id, type);
         return NULL;
     }
+    g_autofree char *fault = ha_rule_fault(section);
+    if (fault != nullptr) {
+        q_set_error(error, Q_ERROR_INVALID, "rule '%s': %s", id, fault);
+        return NULL;
+    }
     HaRule *rule = g_new0(HaRule, 1);
 
     rule->type = node ? HA_RULE_NODE : HA_RULE_RESOURCE;
     rule->id = g_strdup(id);
-    rule->disabled =
-        q_section_get_bool(section, "disable", q_section_get(section, "disable", NULL) != NULL);
+    rule->disabled = q_section_get_bool(section, "disable", false);
     rule->strict = q_section_get_bool(section, "strict", false);
     rule->comment = g_strdup(q_section_get(section, "comment", NULL));
     rule->resources = parse_resources(q_section_get(section, "resources", ""));
@@ -190,4 +214,14 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
     }
     g_ptr_array_sort(rules, compare_rules);
     return rules;
+}
+
+bool
+ha_rules_are_incomplete(const char *text)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    g_autoptr(GPtrArray) rules = ha_rules_parse(text, nullptr);
+
+    return q_section_config_has_strays(config)
+           || rules->len < q_section_config_sections(config)->len;
 }

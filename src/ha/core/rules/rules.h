@@ -38,12 +38,19 @@ GPtrArray *ha_rules_parse(const char *text, GPtrArray *warnings);
 /** ha_rule_parse: one section. Errors: Q_ERROR_INVALID. For ha-manager rules add and set. */
 HaRule *ha_rule_parse(const QSection *section, GError **error);
 
+/** ha_rule_fault: (transfer full) (nullable): as q_section_fault(). HA leaves such a rule out. */
+char *ha_rule_fault(const QSection *section);
+
+/** ha_rules_are_incomplete: HA leaves out a part of @text, because it is not understood. */
+bool ha_rules_are_incomplete(const char *text);
+
 typedef struct {
     char *id;           /* of the rule that cannot hold */
     const char *reason; /* a word: "too-few-resources", … */
     char *text;         /* for people; names the other rules of a minimal conflict */
     bool in_force;      /* HA follows the rule as far as it can; else it ignores it */
 } HaRuleProblem;
+#define HA_RULE_MISTYPED_NODE "mistyped-node" /* such a rule is not understood either */
 void ha_rule_problem_free(HaRuleProblem *problem);
 
 /**

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
+#include "base/spelling.h"
 #include "ha/core/rules/feasible.h"
 
 /* Finds rules that cannot hold, each with a minimal set of rules that conflict. */
@@ -19,6 +20,7 @@ typedef enum {
     JOINS_TOO_MUCH,
     NO_PLACEMENT,
     AVOIDS_ALL,
+    MISTYPED_NODE,
 } Reason;
 
 /* clang-format off */
@@ -35,6 +37,7 @@ static const struct { const char *word; const char *text; } reasons[] = {
     [JOINS_TOO_MUCH] = { "conflicts-with-negative", "with it another rule could not be followed any more: too few nodes are left for resources to be kept apart" },
     [NO_PLACEMENT] = { "no-placement", "no placement on the cluster's nodes satisfies it and the other rules" },
     [AVOIDS_ALL] = { "avoids-all-nodes", "it avoids every node of the cluster" },
+    [MISTYPED_NODE] = { HA_RULE_MISTYPED_NODE, "the name of one of its nodes looks mistyped" },
 };
 /* clang-format on */
 
@@ -254,6 +257,54 @@ avoids_all(const HaRule *rule, const GPtrArray *nodes)
     return avoided > 0 && avoided == nodes->len;
 }
 
+static char *
+digits_of(const char *name)
+{
+    GString *digits = g_string_new(nullptr);
+
+    for (; *name != '\0'; name++) {
+        if (g_ascii_isdigit(*name))
+            g_string_append_c(digits, *name);
+    }
+    return g_string_free(digits, FALSE);
+}
+
+/* "nde1" and "node1node2" for node1. "node4" and "pve-d" may have left, or join later. */
+static bool
+is_mistyped(const char *name, const char *member)
+{
+    size_t length = strlen(member);
+
+    if (length > 0 && g_str_has_prefix(name, member) && g_ascii_isalpha(name[length])
+        && g_ascii_isdigit(member[length - 1]) && strlen(name) >= 2 * length)
+        return true;
+    if (strlen(name) == length || q_edit_distance(name, member) != 1)
+        return false;
+    g_autofree char *ours = digits_of(name), *theirs = digits_of(member);
+    return *ours != '\0' && g_str_equal(ours, theirs);
+}
+
+static bool
+has_mistyped_node(const HaRule *rule, const GPtrArray *nodes)
+{
+    GHashTableIter iter;
+    gpointer name;
+
+    if (rule->nodes == nullptr || rule->disabled)
+        return false;
+    g_hash_table_iter_init(&iter, rule->nodes); /* any: in any order */
+    while (g_hash_table_iter_next(&iter, &name, nullptr)) {
+        if (g_ptr_array_find_with_equal_func((GPtrArray *)nodes, name, g_str_equal, nullptr))
+            continue;
+        for (guint i = 0; i < nodes->len; i++) {
+            if (!g_hash_table_contains(rule->nodes, nodes->pdata[i])
+                && is_mistyped(name, nodes->pdata[i]))
+                return true;
+        }
+    }
+    return false;
+}
+
 static GPtrArray *
 find_problems(GPtrArray *rules, const GPtrArray *nodes, bool search)
 {
@@ -269,6 +320,8 @@ find_problems(GPtrArray *rules, const GPtrArray *nodes, bool search)
             continue;
         if (avoids_all(rule, nodes))
             add_problem(&check, rule, AVOIDS_ALL, NULL);
+        else if (has_mistyped_node(rule, nodes))
+            add_problem(&check, rule, MISTYPED_NODE, NULL);
         else if (rule->type == HA_RULE_RESOURCE && rule->resources->len < 2)
             add_problem(&check, rule, TOO_FEW_RESOURCES, NULL);
         else if (rule->is_preference || (rule->type == HA_RULE_NODE && !rule->strict))

@@ -485,6 +485,12 @@ test_priorities(void)
         { ONLY("a", "100", "node1:100,node2:10") NODES("b", "101", "node2:100") APART("s", "100,101"), "12", "23", "12" },
         /* two healthy VMs swap their nodes to make room */
         { ONLY("a", "100", "node1,node2") APART("s", "100,101") APART("u", "101,102"), "123", "232", "232" },
+        /* an avoided node is the last resort */
+        { NODES("a", "100", "node2,node3\n\taffinity negative") APART("s", "100,101"), "12", "32", "12" },
+        { ONLY("a", "100", "node2,node3\n\taffinity negative"), "1", "-", "1" },
+        /* a faulty rule moves no VM, and neither does a preference that it has overruled */
+        { ONLY("a", "100", "nde1,node2"), "1", "2", "2" },
+        { ONLY("a", "100", "node1\n\tdisabel 0") NODES("b", "100", "node3"), "1", "3", "3" },
     };
     /* clang-format on */
 

@@ -77,7 +77,7 @@ test_values(void)
         { "\tmax_restart 99999\n", "{'state':'started','max_restart':32767}" },
         { "\tprobe tcp\n", "{'state':'started'}", "probe: tcp needs address and port; it is not probed" },
         { "\tmax-loss soon\n", "{'state':'started'}",
-          "max-loss is not a number of seconds, 'auto' or 'unlimited'; using auto" },
+          "max-loss is not a number of seconds, 'auto' or 'unlimited'" },
         { "\ton-poweroff halt\n", "{'state':'started'}", "on-poweroff 'halt' is unknown; using restart" },
         { "\tcolour red\n", "{'state':'started'}", "unknown setting 'colour' is ignored" },
         { ALL_OPTIONS,

@@ -243,12 +243,43 @@ test_make_room(void)
     g_assert_true(replication_has_room(running, &third, 4));
 }
 
+/* D3: only a file that is understood proves that job 100-0 was removed. */
+static void
+test_may_exist(void)
+{
+#define OTHER "local: 101-0\n\ttarget a\n"
+    static const char *const doubtful[] = {
+        "#local: 100-0\n#\ttarget b\n",
+        "# Local : 100-0\n\ttarget b\n",
+        "local 100-0\n\ttarget b\n",
+        "locla: 100-0\n\ttarget b\n",
+        "local: 100-O\n\ttarget b\n",
+        "local: 100-0\n\ttraget b\n",
+        "local: 101-0\n\ttarget b\n\n" OTHER,
+        OTHER "\n\ttarget b\n",
+        OTHER "\ttarget b\n",
+        OTHER "\nloc",
+    };
+    static const char *const clear[] = { "", OTHER,
+                                         "# was 100-0\n#local: 100-01\n\n" OTHER "\tratte 5\n" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(doubtful); i++) {
+        g_test_message("%s", doubtful[i]);
+        g_assert_true(replication_job_may_exist(doubtful[i], "100-0"));
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(clear); i++) {
+        g_test_message("%s", clear[i]);
+        g_assert_false(replication_job_may_exist(clear[i], "100-0"));
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/replication/file", test_file);
     g_test_add_func("/replication/wrong", test_wrong);
+    g_test_add_func("/replication/may-exist", test_may_exist);
     g_test_add_func("/replication/state", test_state);
     g_test_add_func("/replication/odd-states", test_odd_states);
     g_test_add_func("/replication/next", test_next);

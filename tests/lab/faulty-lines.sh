@@ -1,0 +1,57 @@
+#!/bin/bash
+# D3: a VM's file with a faulty or missing line of a disk deletes nothing, and yields no copy and no start without that disk.
+# With `failover`, the VM's node also loses power meanwhile.
+# shellcheck source=tests/lab/replication-sync-lib.sh
+. "$(dirname "$0")/replication-sync-lib.sh"
+mode=${2:-short}
+lab_up 3
+
+file=qemu-server/100.conf replica=/var/lib/vz/images/100/vm-100-disk-1.raw
+edit() { on "$1" sh -c 'sed "$1" "/etc/pve/$0" > /run/edited && cat /run/edited > "/etc/pve/$0"' "$2" "$3"; } # NODE FILE SCRIPT
+refused() { ! on node1 "$@" 2>&1; }
+write() { on node1 qm monitor 100 "qemu-io -d virtio1/virtio-backend \"write -q -f -P $1 1M 64k\""; }
+replica_has() { on node2 qemu-io -r -U -f raw -c "read -q -P $1 1M 64k" $replica > /dev/null; }
+has_finding() { on "$1" pvecm doctor --output-format json | holds "any(.findings[]; .file // \"\" | endswith(\"$2\"))"; }
+
+on node1 mkdir -p /run/dump &&
+    guest_create_idle node1 100 --virtio0 local:0.01,format=raw --virtio1 local:0.01,format=raw > /dev/null && on node1 qm start 100 &&
+    on node1 pvesr create-local-job 100-0 node2 --sync 1 --sync-timeout 30 > /dev/null && within 60 in_sync node1
+ok "a VM with two disks is in sync" || exit
+session=$(sync_session node1) line=$(on node1 grep ^virtio1 /etc/pve/$file)
+
+edit node1 $file 's/^virtio1: /virtio1 /'
+is "$(refused vzdump 100 --dumpdir /run/dump)" "*editor +* /etc/pve/nodes/node1/$file*" "without the colon of a disk, a backup fails and names the line"
+refused qm clone 100 101 > /dev/null && refused qm migrate 100 node2 --online --with-local-disks > /dev/null &&
+    refused pvesm free local:100/vm-100-disk-1.raw > /dev/null
+ok "so do a clone, a migration and the disk's deletion"
+on node1 qm set 100 --description edited > /dev/null 2>&1 && on node1 grep -q '^virtio1 local' /etc/pve/$file; ok "a change of the VM keeps the line"
+has_finding node1 $file; ok "the doctor reports it"
+
+edit node1 $file '/^virtio1/d'
+is "$(refused vzdump 100 --dumpdir /run/dump)" "*virtio1*" "without the whole line, a backup fails because QEMU has the disk"
+during 2 in_sync node1 && write 77 && replica_has 77; ok "the replica still gets each write"
+same "$(sync_session node1)" "$session" "in the same session"
+edit node1 $file "\$a #$line"
+
+if [ "$mode" = failover ]; then
+    on node1 ha-manager add 100 > /dev/null 2>&1 && within 60 ha_has_started node1 100 && within 60 ha_sees_sync node3 &&
+        write 78 && lab power off node1 && within 120 on node2 test -e /etc/pve/$file
+    ok "after a power cut, HA assigns the VM to the node of its replica" || exit
+    soon 60 "*commented out*" "and explains why it does not start" on node2 ha-manager explain 100
+    same "$(guest_processes 100)" "" "it does not run without its disk"
+    edit node2 $file 's/^#virtio1/virtio1/' && within 90 guest_runs_on 100 node2 && replica_has 78
+    ok "with the line corrected, it starts by itself, with its last write"
+    exit
+fi
+
+on node1 qm stop 100 && refused qm start 100 > /dev/null && refused qm destroy 100 --purge 1 > /dev/null && refused qm template 100 > /dev/null
+ok "with the line commented out, the VM is neither started, destroyed nor made a template"
+on node1 pvesr update 100-0 --sync 0 --schedule yearly > /dev/null && refused pvesr run 100-0 > /dev/null && replica_has 77
+ok "a scheduled job fails, and keeps the replica"
+# UNLISTED
+edit node1 $file 's/^#virtio1/virtio1/; $a memroy 64' && on node1 qm start 100 > /dev/null 2>&1 &&
+    on node1 pvesr update 100-0 --sync 1 > /dev/null && within 60 in_sync node1
+ok "with the line corrected, it starts, although another line is faulty"
+
+edit node1 replication.cfg 's/^\tsync 1/&\n\tdisabel/' && within 30 out_of_sync node1 && has_finding node1 replication.cfg && replica_has 77
+ok "a job with a misspelt key is inactive, and keeps its replica"
