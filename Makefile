@@ -103,8 +103,8 @@ fuzz: deps all
 	@tools/fuzz $(BUILD)
 
 # Seeded mistakes, one at a time in a copy of the code: stories and random histories must notice each.
-mutants: deps
-	@tests/sim/ha-mutants; ha=$$?; tests/sim/cfs-mutants && exit $$ha
+mutants: deps all
+	@tests/sim/ha-mutants; ha=$$?; tests/sim/volume-mutants $(BUILD) && tests/sim/cfs-mutants && exit $$ha
 
 # The linters on files that are newer than the first release, the layout of all C files, and the linters' own tests.
 lint: deps-lint $(BUILD)/build.ninja

@@ -1,6 +1,7 @@
 #include "guest/effects.h"
 #include <string.h>
 #include "firewall/store.h"
+#include "guest/config/volume_claims.h"
 #include "guest/core/volumes.h"
 #include "guest/device/agent.h"
 #include "guest/disk/clone.h"
@@ -325,6 +326,7 @@ remove_vm(const Undo *undo, GError **error)
     cfs_txn_if_version(txn, undo->file->path, undo->file->version);
     cfs_txn_remove(txn, undo->file->path);
     if (effects == NULL || !fw_store_remove_guest(call->cfs, txn, call->vmid, error)
+        || !guest_claims_remove_in(txn, call->cfs, call->vmid, error)
         || !operation_amend(call->cfs, txn, call->vmid, "", (OperationUpdate){ 0 }, NULL, error)
         || !cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, error)) {
         return q_prefix_error(error, "cannot remove the incomplete VM: ");

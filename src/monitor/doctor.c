@@ -16,6 +16,7 @@
 #include "ha/world/mirror.h"
 #include "ha/watchdog/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_claims.h"
 #include "monitor/doctor_confinement.h"
 #include "monitor/doctor_domains.h"
 #include "monitor/doctor_encryption.h"
@@ -736,6 +737,7 @@ monitor_doctor_then(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doct
     doctor_check_files(&doctor);
     doctor_check_storage_links(&doctor);
     doctor_check_media(&doctor);
+    doctor_check_claims(&doctor);
     doctor_check_network(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);

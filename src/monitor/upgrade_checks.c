@@ -10,6 +10,7 @@
 #include "guest/core/pending.h"
 #include "ha/core/model/resource.h"
 #include "ha/core/rules/rules.h"
+#include "monitor/upgrade_writers.h"
 #include "replication/core/job.h"
 #include "storage/core/storage_fault.h"
 #include "sys/file.h"
@@ -25,6 +26,8 @@ typedef struct {
     const char
         *what; /* the argument of @holds; without that, a regex whose ^ and $ match at each line */
     bool (*holds)(const char *text, const char *what);
+    GPtrArray *(*find)(
+        const char *root); /* instead of all that, to compare files with each other */
 } Match;
 
 static bool
@@ -173,6 +176,9 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },
       "A node affinity rule with 'affinity negative' keeps its VMs off its nodes, so they may migrate",
       "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },
+    { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
+      "A VM does not start or fail over while another drive writes to one of its volumes",
+      "Detach the volume from one of them. If the guests coordinate their writes, give each drive shared=1." },
 
     { UPGRADE_FROM_0_4, "inherit", { "pve/datacenter.cfg", "pve-compat", has_option },
       "With pve-compat, commands no longer keep settings that they do not name",
@@ -264,6 +270,9 @@ static const Check checks[] = {
 static GPtrArray *
 find_matches(const char *root, const Match *match)
 {
+    if (match->find != NULL) {
+        return match->find(root);
+    }
     g_autofree char *pattern = g_strconcat(root, "/etc/", match->files, NULL);
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
     glob_t files = { 0 };
@@ -302,12 +311,13 @@ upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found,
         }
         g_autoptr(GPtrArray) paths = find_matches(root, &check->match);
         g_autoptr(GString) text = g_string_new(check->text);
+        guint named = check->match.find != NULL ? paths->len : MIN(paths->len, NAMED_MAX);
 
-        for (guint k = 0; k < MIN(paths->len, NAMED_MAX); k++) {
+        for (guint k = 0; k < named; k++) {
             g_string_append_printf(text, "%s %s", k == 0 ? ":" : ",", (char *)paths->pdata[k]);
         }
-        if (paths->len > NAMED_MAX) {
-            g_string_append_printf(text, " and %u more", paths->len - NAMED_MAX);
+        if (paths->len > named) {
+            g_string_append_printf(text, " and %u more", paths->len - named);
         }
         if (paths->len > 0) {
             found(check->id, text->str, check->remedy, data);

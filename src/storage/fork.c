@@ -1,5 +1,6 @@
 #include "storage/fork.h"
 #include "storage/core/volume_id.h"
+#include "storage/deletion_gate.h"
 #include "storage/lock.h"
 #include "storage/zfspool_priv.h"
 
@@ -46,7 +47,7 @@ storage_fork_shrink(StorageSet *set, const char *volid, uint64_t size_bytes, GEr
     g_autoptr(VolumeId) id = NULL;
     const Storage *storage = find_storage(set, volid, &id, error);
 
-    if (storage == NULL) {
+    if (storage == NULL || !deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)) {
         return false;
     }
     const StoragePlugin *plugin = storage_plugin(storage);

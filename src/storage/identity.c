@@ -2,11 +2,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include "storage/core/claim_file.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/trust.h"
 #include "storage/core/type.h"
+#include "storage/core/volume_id.h"
 #include "storage/deadline.h"
 #include "storage/dir_priv.h"
 #include "storage/medium.h"
+#include "sys/file.h"
 
 enum { BATCH_MS = 5000, BATCH_VOLUMES = 64 };
 
@@ -62,6 +67,19 @@ add_path(GPtrArray *names, const char *path)
     g_ptr_array_add(names, g_canonicalize_filename(path + strspn(path, "/"), "/"));
 }
 
+/* udev and multipath name a LUN after its WWID. */
+static void
+add_wwid(GPtrArray *names, const char *path)
+{
+    if (q_matches("/dev/(disk/by-id/(scsi|dm-uuid-mpath)-|mapper/)[23][0-9a-f]{16,}", path)) {
+        const char *name = strrchr(path, '/') + 1, *hyphen = strrchr(name, '-');
+
+        g_ptr_array_add(names, g_strconcat("wwid:", hyphen != NULL ? hyphen + 1 : name, NULL));
+    } else if (q_matches("/dev/disk/by-id/wwn-0x[0-9a-f]{16,}", path)) {
+        g_ptr_array_add(names, g_strconcat("wwid:3", strrchr(path, 'x') + 1, NULL));
+    }
+}
+
 static void
 add_file_names(GPtrArray *names, const QSection *section, const char *name)
 {
@@ -101,6 +119,18 @@ add_storage_names(GPtrArray *names, const QSection *section, const char *name)
 
 /* ------------------------------------------------------------------ names from the kernel */
 
+static void
+add_mapper_name(GPtrArray *names, dev_t device)
+{
+    g_autofree char *file =
+        g_strdup_printf("/sys/dev/block/%u:%u/dm/name", major(device), minor(device));
+    g_autofree char *name = q_file_read_or_empty(file);
+
+    if (*g_strchomp(name) != '\0') {
+        g_ptr_array_add(names, g_strconcat("/dev/mapper/", name, NULL));
+    }
+}
+
 /* A missing file is named after the nearest directory above it that exists. */
 static void
 stat_path(GPtrArray *names, const char *path)
@@ -121,6 +151,9 @@ stat_path(GPtrArray *names, const char *path)
                                ? g_strdup_printf("device:%ju%s", (uintmax_t)found.st_rdev, rest)
                                : g_strdup_printf("inode:%ju:%ju%s", (uintmax_t)found.st_dev,
                                                  (uintmax_t)found.st_ino, rest));
+    if (S_ISBLK(found.st_mode) && *rest == '\0') {
+        add_mapper_name(names, found.st_rdev);
+    }
     char *real = realpath(head, NULL);
     if (real != NULL) {
         g_ptr_array_add(names, g_strconcat(real, rest, NULL));
@@ -204,6 +237,7 @@ add_configured_names(VolumeResolver *resolver, GPtrArray *names, const char *vol
         /* Also as it is written: the kernel follows links before it applies "..". */
         g_ptr_array_add(names, g_strdup(volid));
         add_path(names, volid);
+        add_wwid(names, volid);
         return g_path_get_dirname(volid);
     }
     const char *colon = strchr(volid, ':');
@@ -308,4 +342,79 @@ volume_is_shared(VolumeResolver *resolver, const char *volid)
         }
     }
     return false;
+}
+
+static bool
+is_on_storage(VolumeResolver *resolver, const char *path, const QSection *section)
+{
+    const VolumeIdentity *identity = volume_resolve(resolver, path);
+    g_autofree char *root = storage_section_path(section);
+
+    if (root == NULL) {
+        g_autofree char *volid =
+            g_strconcat(q_section_id(section), ":", volume_own_name(path), NULL);
+
+        return volume_identity_overlaps(identity, volume_resolve(resolver, volid));
+    }
+    for (guint i = 0; i < identity->names->len; i++) {
+        if (storage_path_beneath(root, identity->names->pdata[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+volume_path_is_shared(VolumeResolver *resolver, const char *path)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(resolver->set);
+
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *section = storage_set_section(resolver->set, ids->pdata[i], NULL);
+
+        if (storage_section_is_shared(section) && is_on_storage(resolver, path, section)) {
+            return true;
+        }
+    }
+    /* Only a server leaves a request unanswered. */
+    return volume_resolve(resolver, path)->timed_out
+           || (g_file_test(path, G_FILE_TEST_EXISTS) && q_path_is_on_network(path));
+}
+
+GArray *
+volume_identity_owners(const VolumeIdentity *identity)
+{
+    GArray *owners = g_array_new(FALSE, TRUE, sizeof(uint32_t));
+
+    for (guint i = 0; i < identity->names->len; i++) {
+        uint32_t owner = claim_owner_of(identity->names->pdata[i]);
+        guint at = 0;
+
+        while (at < owners->len && g_array_index(owners, uint32_t, at) != owner) {
+            at++;
+        }
+        if (owner != 0 && at == owners->len) {
+            g_array_append_val(owners, owner);
+        }
+    }
+    return owners->len > 0 ? owners : g_array_set_size(owners, 1);
+}
+
+static const char *
+wwid_of(const VolumeIdentity *identity)
+{
+    for (guint i = 0; i < identity->names->len; i++) {
+        if (g_str_has_prefix(identity->names->pdata[i], "wwid:")) {
+            return identity->names->pdata[i];
+        }
+    }
+    return NULL;
+}
+
+bool
+volume_identities_are_other_luns(const VolumeIdentity *one, const VolumeIdentity *other)
+{
+    const char *a = wwid_of(one), *b = wwid_of(other);
+
+    return a != NULL && b != NULL && strcmp(a, b) != 0;
 }

@@ -32,3 +32,14 @@ bool volume_identity_overlaps(const VolumeIdentity *volume, const VolumeIdentity
 /** volume_is_shared: other nodes reach the same object: the storage of @volid is shared, or it is
  *  another name for a shared storage of this node. */
 bool volume_is_shared(VolumeResolver *resolver, const char *volid);
+
+/** volume_path_is_shared: the same for an absolute path: it is on a shared storage or a network
+ *  file system. */
+bool volume_path_is_shared(VolumeResolver *resolver, const char *path);
+
+/** volume_identity_owners: (transfer full) (element-type uint32_t): the VMs that its names say it
+ *  belongs to; only 0 if there is none. */
+GArray *volume_identity_owners(const VolumeIdentity *identity);
+
+/** volume_identities_are_other_luns: their WWIDs differ, even if their LUN numbers are equal. */
+bool volume_identities_are_other_luns(const VolumeIdentity *one, const VolumeIdentity *other);

@@ -146,6 +146,7 @@ const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */
 const StoragePlugin *storage_plugin(const Storage *storage);
 const QSection *storage_section(const Storage *storage);
 StorageSet *storage_set_of(const Storage *storage);
+bool storage_set_is_of_cluster(const StorageSet *set); /* from storage_set_read() */
 
 extern const StoragePlugin storage_dir, storage_btrfs, storage_nfs, storage_cifs, storage_cephfs,
     storage_iscsi, storage_iscsidirect, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;

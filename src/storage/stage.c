@@ -1,5 +1,6 @@
 #include "storage/stage.h"
 #include "storage/core/volume_id.h"
+#include "storage/deletion_gate.h"
 #include "storage/plugin.h"
 #include "storage/zfspool_priv.h"
 
@@ -94,6 +95,7 @@ storage_first_receive(StorageSet *set, const char *volid, const StorageStream *s
     g_auto(Staged) staged = { 0 };
 
     return find_stage(set, volid, &staged, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)
            && (staged.stage->first_receive(staged.section, staged.name, stream, fd, error)
                || q_prefix_error(error, "receiving '%s': ", volid));
 }

@@ -8,6 +8,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/deadline.h"
+#include "storage/deletion_gate.h"
 #include "storage/handle.h"
 #include "storage/lock.h"
 #include "storage/lvm_space.h"
@@ -42,6 +43,7 @@ struct StorageSet {
     GHashTable *open;   /* id -> Storage */
     JsonObject *states; /* what this node's monitor says, or NULL */
     char *media;        /* the text of STORAGE_MEDIA_FILE; NULL: any medium is accepted */
+    bool is_of_cluster;
 };
 
 static bool
@@ -85,6 +87,7 @@ storage_set_read(CfsClient *cfs, GError **error)
     }
     storage_remember_config(text);
     StorageSet *set = storage_set_parse(text, cfs_client_node(cfs));
+    set->is_of_cluster = true;
     set->states = storage_states_read(cfs, set->node);
     set->media = g_steal_pointer(&media);
     return set;
@@ -131,6 +134,12 @@ storage_set_free(StorageSet *set)
         g_free(set->node);
         g_free(set);
     }
+}
+
+bool
+storage_set_is_of_cluster(const StorageSet *set)
+{
+    return set->is_of_cluster;
 }
 
 const StorageConfig *
@@ -814,6 +823,9 @@ free_volume(StorageSet *set, CfsClient *cfs, const char *volid, bool is_replica,
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
                            "'%s': volumes of type '%s' must be removed on its server", volid,
                            storage_type(storage));
+    }
+    if (!deletion_gate_pass(set, cfs, volid, DELETION_FREE, error)) {
+        return false;
     }
     if (storage->plugin->wipe != NULL
         && !storage->plugin->wipe(storage->section, volume_id_name(id), error)) {

@@ -7,6 +7,7 @@
 #include "storage/activation.h"
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
+#include "storage/deletion_gate.h"
 #include "storage/lock.h"
 #include "storage/lvm_space.h"
 #include "storage/plugin.h"
@@ -327,6 +328,7 @@ storage_rollback(StorageSet *set, const char *volid, const char *name, GError **
     g_auto(Volume) volume = { 0 };
 
     return open_to_roll_back(set, volid, name, &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_ROLLBACK, error)
            && (!volume.plugin->rolls_back_to_newest || remove_points(&volume, name, error))
            && (volume.plugin->rollback(volume.section, volume.name, name, error)
                || q_prefix_error(error, "rolling '%s' back to '%s': ", volid, name));
@@ -338,6 +340,7 @@ storage_restore(StorageSet *set, const char *volid, const char *name, GError **e
     g_auto(Volume) volume = { 0 };
 
     return open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "rolled back", &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)
            && (volume.plugin->rollback(volume.section, volume.name, name, error)
                || q_prefix_error(error, "rolling '%s' back to '%s': ", volid, name));
 }
@@ -430,6 +433,7 @@ storage_make_template(StorageSet *set, CfsClient *cfs, const char *volid, GError
     g_auto(Volume) volume = { 0 };
 
     if (!open_for(set, volid, STORAGE_CAN_TEMPLATE, NULL, "made a template", &volume, error)
+        || !deletion_gate_pass(set, cfs, volid, DELETION_RENAME, error)
         || !remove_points(&volume, NULL, error)) {
         return NULL;
     }
@@ -489,6 +493,7 @@ storage_rename(StorageSet *set, CfsClient *cfs, const char *volid, uint32_t vmid
     g_auto(Volume) volume = { 0 };
 
     if (!open_for(set, volid, STORAGE_CAN_RENAME, NULL, "renamed", &volume, error)
+        || !deletion_gate_pass(set, cfs, volid, DELETION_RENAME, error)
         || (vmid != volume.vmid && !remove_points(&volume, NULL, error))) {
         return NULL;
     }
@@ -593,7 +598,8 @@ storage_copy(StorageSet *set, const char *from, const char *snapshot, const char
     g_autofree char *inside = NULL, *read_at = NULL;
 
     if (!open_for(set, from, STORAGE_CAN_COPY, snapshot, "copied", &source, error)
-        || !find(set, to, &target, error) || !storage_activate(target.storage, error)) {
+        || !find(set, to, &target, error) || !storage_activate(target.storage, error)
+        || !deletion_gate_pass(set, NULL, to, DELETION_OVERWRITE, error)) {
         return false;
     }
     g_autoptr(StorageVolume) stat = source.plugin->stat(source.section, source.name, error);
@@ -672,6 +678,7 @@ storage_receive(StorageSet *set, const char *volid, const char *base, const char
     g_auto(Volume) volume = { 0 };
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_OVERWRITE, error)
            && (volume.plugin->receive(volume.section, volume.name, base, snapshot, fd, error)
                || q_prefix_error(error, "receiving '%s': ", volid));
 }
@@ -697,6 +704,7 @@ storage_stage_begin(StorageSet *set, const char *volid, const char *base, GError
     g_auto(Volume) volume = { 0 };
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)
            && (volume.plugin->stage->begin(volume.section, volume.name, base, error)
                || q_prefix_error(error, "making room beside '%s': ", volid));
 }
@@ -718,6 +726,7 @@ storage_stage_commit(StorageSet *set, const char *volid, GError **error)
     g_auto(Volume) volume = { 0 };
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)
            && (volume.plugin->stage->commit(volume.section, volume.name, error)
                || q_prefix_error(error, "applying the new replica of '%s': ", volid));
 }
@@ -728,6 +737,7 @@ storage_stage_drop(StorageSet *set, const char *volid, GError **error)
     g_auto(Volume) volume = { 0 };
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)
            && (volume.plugin->stage->drop(volume.section, volume.name, error)
                || q_prefix_error(error, "removing the incomplete replica of '%s': ", volid));
 }
@@ -750,6 +760,7 @@ storage_pass_on(StorageSet *set, const char *from, const char *base, const char 
 
     return open_for(set, from, STORAGE_CAN_REPLICATE, NULL, "sent", &source, error)
            && find(set, to, &target, error)
+           && deletion_gate_pass(set, NULL, to, DELETION_REPLICA, error)
            && (source.plugin->stage->pass_on(source.section, source.name, base, snapshot,
                                              target.name, error)
                || q_prefix_error(error, "giving snapshot '%s' of '%s' to '%s': ", snapshot, from,

@@ -4,6 +4,7 @@
 #include "cfs/client/queries.h"
 #include "guest/core/references.h"
 #include "guest/power/lifecycle.h"
+#include "storage/claims.h"
 #include "storage/core/disk_layout.h"
 #include "storage/iscsi.h"
 #include "storage/mark.h"
@@ -88,6 +89,27 @@ check_directory(const Search *search, const char *node, const char *kind, GError
     return files != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
 }
 
+/* D4: a running VM may use a volume that its configuration has ceased to name. */
+static bool
+check_claims(const Search *search, GError **error)
+{
+    CfsClient *cfs = api_cfs(search->call, NULL);
+    g_autoptr(ClaimView) view = claim_view_new(cfs, search->set);
+    g_autoptr(GPtrArray) holders = claim_view_all_holders(view, error);
+
+    for (guint i = 0; holders != NULL && i < holders->len; i++) {
+        const ClaimHolder *holder = holders->pdata[i];
+        const char *volume = holder->claim->volume;
+
+        if (claim_run_is_alive(holder->run)
+            && search->matches(search, volume, strcmp(holder->node, search->call->node) == 0)) {
+            claim_holder_refuse(cfs, holder, volume, error);
+            return q_prefix_error(error, "%s is in use: ", search->what);
+        }
+    }
+    return holders != NULL;
+}
+
 static bool
 check_vms(const Search *search, GError **error)
 {
@@ -101,7 +123,7 @@ check_vms(const Search *search, GError **error)
             return false;
         }
     }
-    return nodes != NULL;
+    return nodes != NULL && check_claims(search, error);
 }
 
 /* On another node, only a name that is made from the disk's own ID means the same disk. */

@@ -66,7 +66,7 @@ const QPropertyRow guest_disk_rows[] = {
     { "ro", Q_PROPERTY_BOOL, .doc = "Read-only." },
     { "scsiblock", Q_PROPERTY_BOOL, .standard = "0", .doc = "Pass SCSI commands through to a host device." },
     { "serial", Q_PROPERTY_STRING, .max_length = 60, .doc = "Serial number that the VM sees." },
-    { "shared", Q_PROPERTY_BOOL, .standard = "0", .doc = "The path is the same disk on every node." },
+    { "shared", Q_PROPERTY_BOOL, .standard = "0", .doc = "Other VMs may write to the volume, if their drives have this option too. A path is then the same disk on every node." },
     { "size", Q_PROPERTY_SIZE, .doc = "Size, for information." },
     { "snapshot", Q_PROPERTY_BOOL, .doc = "Not supported: writes would be lost when the VM stops." },
     { "ssd", Q_PROPERTY_BOOL, .doc = "Seen by the VM as a solid state disk." },

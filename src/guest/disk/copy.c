@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/config/volume_claims.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disk/copy_job.h"
@@ -540,14 +541,18 @@ settle_drive(const GuestCopy *copy, GuestFile *file, const char *key, const Effe
         }
         guest_say(call, "WARN: %s: the VM continues on '%s': %s", key, effect->volume,
                   failure != NULL ? failure : cause->message);
-        return guest_move_revert(call, file, key, effect->volume, error);
+        return guest_move_revert(call, file, key, effect->volume, error)
+               && guest_claims_release(call, key, effect->target, error);
     }
     /* Flash memory never grows. */
     if (pivots && strcmp(key, "efidisk0") != 0
         && !(unlimit_size(copy, key, &cause) && adopt_size(copy, key, &cause))) {
         guest_say(call, "WARN: %s cannot grow before the next start: %s", key, cause->message);
     }
-    return true;
+    if (pivots) {
+        return guest_claims_keep_only(call, copy->section, key, error);
+    }
+    return effect->target == NULL || guest_claims_release(call, key, effect->target, error);
 }
 
 bool

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/plural.h"
 #include "guest/config/history.h"
+#include "guest/config/volume_claims.h"
 #include "guest/core/drive.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
@@ -356,6 +357,10 @@ change_over(Disk *disk, const char *volume, GError **error)
 
     guest_volume_moved(disk->file->config, disk->key, volume, rounded_size(disk, volume));
     guest_keep_volume(disk->file->config, disk->volume, call->vmid);
+    if (is_in_qemu(disk)
+        && !guest_claims_add(call, guest_config_main(disk->file->config), disk->key, error)) {
+        return false;
+    }
     g_autoptr(GuestFile) now = guest_file_write(call->cfs, disk->file, error)
                                        && operation_undo(call->vmid, EFFECT_MIRROR, NULL, error)
                                    ? guest_file_read(call->cfs, NULL, call->vmid, error)

@@ -1,10 +1,12 @@
 #include "guest/disk/plug.h"
 #include <string.h>
 #include "guest/config/host.h"
+#include "guest/config/volume_claims.h"
 #include "guest/core/balloon.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/core/plug.h"
+#include "guest/core/volumes.h"
 #include "guest/device/devices.h"
 #include "guest/device/hardware.h"
 #include "guest/device/ports.h"
@@ -448,6 +450,35 @@ record_drive(const Plug *plug, const char *key, GError **error)
                                error);
 }
 
+/* D5: the volume that @key has in @wanted is claimed before QEMU opens it, and the one that it had
+ * is released after QEMU has closed it. @steps: NULL for the medium of a CD-ROM drive */
+static bool
+change_key(Plug *plug, const char *key, const GuestSection *wanted, const GuestCommand *before,
+           const GuestCommand *after, GPtrArray *steps, GError **error)
+{
+    const GuestCall *call = plug->call;
+    bool is_drive = q_matches(DRIVE_KEY, key);
+
+    if (!record_drive(plug, key, error)
+        || (is_drive && !guest_claims_add(call, wanted, key, error))) {
+        return false;
+    }
+    if (steps != NULL
+            ? carry_out(plug, before, after, steps, error)
+            : take_medium_out(plug, key, error) && put_medium_in(plug, after, key, error)) {
+        return !is_drive || guest_claims_keep_only(call, wanted, key, error);
+    }
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *volume = is_drive ? guest_volume_of(wanted, key) : NULL;
+    g_autofree char *present = guest_volume_of(guest_config_main(plug->file->config), key);
+    if (volume != NULL && g_strcmp0(volume, present) != 0
+        && !guest_claims_release(call, key, volume, &cause)) {
+        guest_say(call, "WARN: the new volume of %s stays claimed until the VM stops: %s", key,
+                  cause->message);
+    }
+    return false;
+}
+
 /* Returns: (transfer full) (nullable): GuestBuild.nets_mtu for the running virtio NIC @key.
  * @stays: (out): whether that also holds for @wanted */
 static char *
@@ -516,8 +547,9 @@ plug_key(Plug *plug, const char *key, GError **error)
         return !needs_other_changes(plug) && q_propagate_error(error, &invalid);
     }
     if (is_medium_change(main, guest_config_main(wanted), key)) {
-        return is_named && record_drive(plug, key, error) && take_medium_out(plug, key, error)
-               && put_medium_in(plug, after.command, key, error);
+        return is_named
+               && change_key(plug, key, guest_config_main(wanted), NULL, after.command, NULL,
+                             error);
     }
     if (!build_for(plug, guest_config_main(plug->file->config), hardware.cpu, &before, NULL)) {
         return false; /* what it was started with is gone, an ISO image perhaps */
@@ -546,8 +578,9 @@ plug_key(Plug *plug, const char *key, GError **error)
     int64_t more_mib =
         guest_config_memory_mib(guest_config_main(wanted)) - guest_config_memory_mib(main);
     return guest_devices_ready(plug->call->cfs, guest_config_main(wanted), key, error)
-           && guest_huge_pages_ready(main, more_mib, error) && record_drive(plug, key, error)
-           && carry_out(plug, before.command, after.command, steps, error)
+           && guest_huge_pages_ready(main, more_mib, error)
+           && change_key(plug, key, guest_config_main(wanted), before.command, after.command, steps,
+                         error)
            && (strcmp(key, "balloon") != 0 || set_balloon(plug, guest_config_main(wanted), error));
 }
 

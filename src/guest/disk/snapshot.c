@@ -9,6 +9,7 @@
 #include "guest/operation/stored.h"
 #include "guest/power/state.h"
 #include "guest/volume/disks.h"
+#include "storage/deletion_gate.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -639,6 +640,15 @@ check_disks(const Work *work, const GuestConfig *config, GError **error)
 static bool
 roll_back_disks(const Work *work, guint *done, GError **error)
 {
+    /* A refusal for a later disk would leave the VM partly rolled back. */
+    for (guint i = 0; i < work->disks->len; i++) {
+        const GuestImage *image = work->disks->pdata[i];
+
+        if (!deletion_gate_pass(work->set, work->call->cfs, image->volume, DELETION_ROLLBACK,
+                                error)) {
+            return q_prefix_error(error, "%s: ", image->key);
+        }
+    }
     for (*done = 0; *done < work->disks->len; (*done)++) {
         const GuestImage *image = work->disks->pdata[*done];
         Effect effect = { EFFECT_ROLLED_BACK, .subject = work->name, .volume = image->volume };

@@ -39,6 +39,12 @@ const DiskFaultRow disk_fault_rows[] = {
       CHECK_BOTH_DISKS,
       .field = "lun-fault", .is_polled = lun_is_used, .follow = lun_follow },
 
+    { "other-volume", other_volume_detect, MIGRATION | BACKUP | REPLICATION,
+      "Correct the VM's configuration, or restart the VM." },
+
+    { "other-writer", other_writer_detect, START,
+      "Stop the other VM, detach the volume, or give each of its drives shared=1." },
+
     { 0 },
 };
 /* clang-format on */

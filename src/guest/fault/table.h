@@ -65,6 +65,7 @@ extern const DiskFaultRow disk_fault_rows[]; /* ends with a row of zeros */
 /* The functions of the rows. */
 DiskFaultDetect corrupt_image_detect;
 DiskFaultDetect faulty_line_detect, unlisted_disk_detect;
+DiskFaultDetect other_volume_detect, other_writer_detect;
 
 DiskFaultDetect lun_detect, lun_device_detect;
 bool lun_is_used(uint32_t vmid);

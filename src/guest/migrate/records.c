@@ -3,6 +3,7 @@
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"
+#include "storage/claims.h"
 
 /* The records of a migration: what is committed, and the two updates that end it (S47). */
 
@@ -97,6 +98,11 @@ migrate_commit(const Migration *migration, bool if_dead, GError **error)
     if (!guest_sync_end_in(txn, migration->cfs, migration->vmid, "the VM was migrated", error)
         || !guest_branches_migrate_in(txn, migration->cfs, migration->vmid, migration->id,
                                       migration->target, migration->target_boot, error)) {
+        return false;
+    }
+    if (!is_stopped(migration)
+        && !volume_claims_migrate_in(txn, migration->cfs, migration->vmid, migration->source_start,
+                                     migration->id, migration->volumes, error)) {
         return false;
     }
     cfs_txn_rename(txn, from, to);

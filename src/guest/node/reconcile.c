@@ -1,6 +1,7 @@
 #include "guest/node/reconcile.h"
 #include <string.h>
 #include "cfs/client/queries.h"
+#include "guest/config/volume_claims.h"
 #include "guest/device/hook.h"
 #include "guest/effects.h"
 #include "guest/power/lifecycle_priv.h"
@@ -183,6 +184,22 @@ clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray
     }
 }
 
+/* D5: for VMs that an older release has started or migrated. */
+static void
+adopt_claims(CfsClient *cfs, GPtrArray *runs)
+{
+    for (guint i = 0; i < runs->len; i++) {
+        const CfsRun *run = runs->pdata[i];
+        g_autoptr(GError) error = NULL;
+
+        if (strcmp(run->node, cfs_client_node(cfs)) == 0 && run->mig_id == NULL
+            && guest_running(run->vmid) && !guest_claims_adopt(cfs, run, &error)
+            && error->code != Q_ERROR_CONFLICT) {
+            q_warn("%s; retrying within a minute", error->message);
+        }
+    }
+}
+
 bool
 guest_reconcile(CfsClient *cfs, bool *later, GError **error)
 {
@@ -239,5 +256,6 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
         }
     }
     clear_traces(cfs, pid_files, local, runs, later);
+    adopt_claims(cfs, runs);
     return true;
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "base/hold_id.h"
 #include "guest/config/sync.h"
+#include "guest/config/volume_claims.h"
 #include "guest/core/drive.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
@@ -172,38 +173,60 @@ was_committed_after_all(const GuestCall *call, const char *start_id)
     return false;
 }
 
-bool
-guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtrArray *dropped,
-            const GuestRecord *record, const char *start_id, GError **error)
+typedef struct {
+    const GuestCall *call;
+    const GuestFile *file;
+    const char *text;
+    GPtrArray *dropped;
+    const GuestRecord *record;
+    const char *start_id;
+} NewRun;
+
+static CfsTxn *
+build_run_update(gconstpointer data, GError **error)
 {
+    const NewRun *run = data;
+    const GuestCall *call = run->call;
     const char *node = cfs_client_node(call->cfs);
     g_autofree char *lease = g_strdup_printf("ha_agent_%s_lock", node);
     g_autoptr(CfsTxn) txn = cfs_txn_new();
-    g_autoptr(GError) failed = NULL;
+    bool has_record = run->record->kind != GUEST_RECORD_NONE;
 
     if (call->begin_writes == NULL
         && !guest_sync_end_in(txn, call->cfs, call->vmid, GUEST_SYNC_STARTED, error)) {
-        return false;
+        return NULL;
     }
-    cfs_txn_if_version(txn, file->path, file->version);
+    cfs_txn_if_version(txn, run->file->path, run->file->version);
     cfs_txn_if_mig(txn, call->vmid, NULL);
-    cfs_txn_if_run(txn, call->vmid, record->kind == GUEST_RECORD_NONE ? NULL : record->start_id);
-    if (record->kind != GUEST_RECORD_NONE) {
+    cfs_txn_if_run(txn, call->vmid, has_record ? run->record->start_id : NULL);
+    if (has_record) {
         cfs_txn_if_dead(txn, call->vmid);
     }
     if (guest_is_guarded(call)) {
         cfs_txn_if_lease(txn, lease, call->generation);
     }
-    if (strcmp(text, file->text) != 0) {
-        cfs_txn_write(txn, file->path, text);
+    if (strcmp(run->text, run->file->text) != 0) {
+        cfs_txn_write(txn, run->file->path, run->text);
     }
-    if (dropped != NULL && dropped->len > 0
-        && !operation_amend(call->cfs, txn, call->vmid, text, (OperationUpdate){ dropped }, NULL,
-                            error)) {
-        return false;
+    if (run->dropped != NULL && run->dropped->len > 0
+        && !operation_amend(call->cfs, txn, call->vmid, run->text,
+                            (OperationUpdate){ run->dropped }, NULL, error)) {
+        return NULL;
     }
-    cfs_txn_run(txn, call->vmid, node, cfs_client_boot(call->cfs), start_id, call->generation);
-    if (cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)
+    cfs_txn_run(txn, call->vmid, node, cfs_client_boot(call->cfs), run->start_id, call->generation);
+    return g_steal_pointer(&txn);
+}
+
+bool
+guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtrArray *dropped,
+            const GuestRecord *record, const char *start_id, GError **error)
+{
+    NewRun run = { call, file, text, dropped, record, start_id };
+    bool opens_disks = !(call->replaces_disks && q_is_hold_id(start_id));
+    g_autoptr(GError) failed = NULL;
+
+    if (guest_claims_commit_run(call, opens_disks ? guest_config_main(file->config) : NULL,
+                                start_id, build_run_update, &run, &failed)
         || (g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
             && was_committed_after_all(call, start_id))) {
         return true;

@@ -25,6 +25,7 @@ bool guest_settle_record(const GuestCall *call, GuestRecord *record, GError **er
 /** guest_claim: the commit of S40: run record @start_id, with @text as configuration if it differs
  *  (it drops the volumes @dropped, which may be NULL),
  *  on condition that neither file, @record nor lease has changed. After an unknown outcome it is
- *  true only once our record has been seen. */
+ *  true only once our record has been seen. The same update claims the volumes of @file's parsed
+ *  configuration (guest/config/volume_claims.h). */
 bool guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtrArray *dropped,
                  const GuestRecord *record, const char *start_id, GError **error);

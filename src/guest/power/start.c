@@ -6,6 +6,7 @@
 #include "guest/config/host.h"
 #include "guest/config/import_hold.h"
 #include "guest/config/sync.h"
+#include "guest/config/volume_claims.h"
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
@@ -791,6 +792,36 @@ end_run_of_earlier_boot(const Start *start)
     }
 }
 
+/* A pending drive that cannot be claimed stays pending, or it would keep an HA VM down after a
+ * failover. */
+static void
+apply_pending(const Start *start, const GuestChange *change)
+{
+    GuestSection *pending = guest_config_pending(start->config);
+    g_autoptr(GPtrArray) keys = guest_section_keys(pending);
+    g_autoptr(GuestConfig) next = guest_is_guarded(start->call) && keys->len > 0
+                                      ? guest_config_effective(start->config)
+                                      : NULL;
+    g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free); /* keys and values */
+
+    for (guint i = 0; next != NULL && i < keys->len; i++) {
+        g_autoptr(GError) cause = NULL;
+
+        if (!guest_claims_check(start->call, guest_config_main(next), keys->pdata[i], &cause)) {
+            guest_say(start->call, "WARN: a change stays pending: %s", cause->message);
+            g_ptr_array_add(kept, g_strdup(keys->pdata[i]));
+            g_ptr_array_add(kept, g_strdup(guest_get(pending, keys->pdata[i])));
+        }
+    }
+    for (guint i = 0; i < kept->len; i += 2) {
+        guest_set(pending, kept->pdata[i], NULL);
+    }
+    guest_pending_apply(start->config, change);
+    for (guint i = 0; i < kept->len; i += 2) {
+        guest_set(guest_config_pending(start->config), kept->pdata[i], kept->pdata[i + 1]);
+    }
+}
+
 static bool
 start_inside(Start *start, GError **error)
 {
@@ -826,7 +857,7 @@ start_inside(Start *start, GError **error)
     }
     start->config = start->file->config;
     if (start->state == NULL) { /* else pending changes wait for a boot */
-        guest_pending_apply(start->config, &change);
+        apply_pending(start, &change);
         guest_forget_state(guest_config_main(start->config), start->freed); /* after an unlock */
         guest_cloudinit_written(start->config);
     }

@@ -8,6 +8,7 @@
 #include "guest/qemu/frozen.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
+#include "storage/deletion_gate.h"
 #include "storage/identity.h"
 #include "storage/lock.h"
 #include "storage/reserve.h"
@@ -261,6 +262,25 @@ check_clones(const Search *search, GError **error)
     return true;
 }
 
+/* A running VM may use a volume that its configuration has ceased to name. */
+static bool
+check_claims(const Search *search, GError **error)
+{
+    const VolumeRelease *release = search->release;
+
+    for (guint i = 0; i < search->targets->len; i++) {
+        const Target *target = &g_array_index(search->targets, Target, i);
+        bool gives_up = release->others_only || release->key != NULL;
+        uint32_t owner = release->vmid != 0 ? release->vmid : target->owner;
+
+        if (!deletion_gate_check_claims(release->set, release->cfs, target->volid,
+                                        gives_up ? owner : 0, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* No configuration names a disk between its renaming and the end of its reassignment. */
 static bool
 check_reassignments(const Search *search, GError **error)
@@ -299,7 +319,8 @@ volume_release_check(const VolumeRelease *release, GPtrArray *volumes, GError **
         }
     }
     return (search.targets->len == 0 || release->cfs == NULL
-            || (check_reassignments(&search, error) && check_cluster(&search, error)))
+            || (check_reassignments(&search, error) && check_cluster(&search, error)
+                && check_claims(&search, error)))
            && check_clones(&search, error);
 }
 

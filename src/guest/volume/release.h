@@ -5,7 +5,7 @@
  * The only way to free or rename a volume above the storage layer. Each call resolves the real
  * object (storage/identity.h), checks its owner, and searches the configurations of all VMs and
  * containers in the cluster for it: drives, pending changes, snapshots, unused disks, and the bases
- * of linked clones.
+ * of linked clones. The storage layer then refuses what is claimed or open (deletion_gate.h).
  *
  * Not counted as uses: the owner's own `unusedN` entries, an ISO image in a CD-ROM drive, and the
  * configuration of an owner that is being destroyed.

@@ -3,6 +3,7 @@
 #include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
+#include "guest/config/volume_claims.h"
 #include "guest/device/hook.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/volume/disks.h"
@@ -19,6 +20,7 @@
 #include "replication/state/files.h"
 #include "replication/replica/stale.h"
 #include "storage/core/volume_id.h"
+#include "storage/deletion_gate.h"
 #include "storage/medium.h"
 
 /* The disks would return with their file system, under the ID of a later VM. */
@@ -93,6 +95,21 @@ vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, G
                args->vmid, record.node, args->vmid, record.node);
 }
 
+/* The VM stays if a program has one of its disks open, or that disk would lose its configuration.
+ */
+static bool
+check_closed(StorageSet *set, const GuestFile *file, GError **error)
+{
+    g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, file->vmid);
+
+    for (guint i = 0; i < owned->len; i++) {
+        if (!deletion_gate_check_processes(set, owned->pdata[i], error)) {
+            return q_prefix_error(error, "cannot destroy VM %u: ", file->vmid);
+        }
+    }
+    return true;
+}
+
 /* From here on nobody starts it; the file goes last, so that its id is not used again too early. */
 static bool
 mark_destroyed(CfsClient *cfs, GuestFile *file, GError **error)
@@ -162,7 +179,8 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     CfsClient *cfs = guest.cfs;
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
 
-    if (set == NULL || !vm_destroy_check(args, cfs, file, error)) {
+    if (set == NULL || !vm_destroy_check(args, cfs, file, error)
+        || !check_closed(set, file, error)) {
         return false;
     }
     guest_hook_end_run(&guest, false); /* while the configuration names the script */
@@ -203,6 +221,7 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     cfs_txn_remove(txn, file->path);
     bool done = (args->is_rehearsal || fw_store_remove_guest(cfs, txn, vmid, error))
                 && retained_remove_vm(cfs, txn, vmid, error)
+                && guest_claims_remove_in(txn, cfs, vmid, error)
                 && live_restore_commit_in(cfs, txn, vmid, NULL, error)
                 && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
     live_restore_tidy(cfs, vmid);

@@ -23,6 +23,7 @@
 #include "replication/replica/twins.h"
 #include "replication/replica/undo.h"
 #include "replication/state/volumes.h"
+#include "storage/deletion_gate.h"
 #include "storage/handle.h"
 #include "storage/medium.h"
 #include "storage/open_volume.h"
@@ -409,6 +410,10 @@ settle_volume(const Replica *replica, StorageSet *set, const char *volid, bool *
     if (replication_storage_is_removed(set, volid)) {
         *there = false;
         return true;
+    }
+    bool writes = replica_duty(replica) != REPLICA_DROP_PARTS || replica_needs_undo(replica, volid);
+    if (writes && !deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)) {
+        return false;
     }
     if (replica_needs_undo(replica, volid)) {
         return undo_apply(replica, set, volid, there, error);

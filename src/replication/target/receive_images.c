@@ -8,6 +8,7 @@
 #include "replication/replica/damaged.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
+#include "storage/deletion_gate.h"
 #include "storage/fork.h"
 #include "storage/handle.h"
 #include "storage/open_volume.h"
@@ -126,7 +127,10 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
 {
     bool there;
 
-    if (!replica_find(receiver->set, volume->volid, &there, error)) {
+    if (!replica_find(receiver->set, volume->volid, &there, error)
+        || !deletion_gate_pass(receiver->set, receiver->cfs, volume->volid,
+                               volume->file_bytes > 0 ? DELETION_OVERWRITE : DELETION_REPLICA,
+                               error)) {
         return false;
     }
     unlink(volume->changes); /* of a run that was dropped while the storage was away */

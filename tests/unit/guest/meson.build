@@ -10,3 +10,8 @@ foreach name : ['gate', 'qemu'] # real cgroups, a real QEMU
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap', is_parallel: false, timeout: 120)
 endforeach
+if is_variable('socket_world')
+  test('guest-volume_claims', if_allowed,
+    args: ['root', executable('test-guest-volume_claims', 'test_volume_claims.c', kwargs: test_build, dependencies: [guest_dep, cfs_host_dep], link_with: socket_world)],
+    suite: 'unit', env: test_env, protocol: 'tap')
+endif
