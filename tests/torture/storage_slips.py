@@ -176,10 +176,11 @@ def wrong_shared_flag(run):
         run.add_to_ha(vm)
         run.require_finding(f"only {run.node} has the disk of the HA VM {vm.vmid}", vm.vmid, storage)
     else:
-        is_live = run.dice.random() < 0.5
-        if not is_live:
-            run.stop(vm)
-        run.attempt(run.node, "qm", "migrate", vm.vmid, run.other, *(("--online", "--with-local-disks") if is_live else ()))
+        run.attempt(run.node, "qm", "migrate", vm.vmid, run.other, "--online", "--with-local-disks")
+        run.process(vm)
+        run.require_data(vm)
+        run.stop(vm)  # now no lock of QEMU protects the disk
+        run.attempt(vm.node, "qm", "migrate", vm.vmid, run.other if vm.node == run.node else run.node)
         run.process(vm)
         if not is_shared and vm.node != run.node:  # without its disk
             run.must(vm.node, "qm", "migrate", vm.vmid, run.node)
