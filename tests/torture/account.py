@@ -96,7 +96,7 @@ def monitor(process):
             return response["return"]
 
         try:
-            connection.connect(f"/proc/{process['pid']}/root/run/qemu-server/{process['vmid']}.qmp")
+            connection.connect(f"/proc/{process['pid']}/root" + f"/run/qemu-server/{process['vmid']}.qmp")
             execute("qmp_capabilities")
             yield execute
         except OSError as error:
