@@ -18,10 +18,19 @@ storage_check_medium(StorageSet *set, const char *id, GError **error)
     Storage *storage = storage_get(set, id, nullptr);
     g_autoptr(GError) cause = nullptr;
 
-    return storage == nullptr || !storage_takes_mark(storage_section(storage))
-           || storage_activate(storage, &cause)
-           || !medium_verdict_refuses(storage_last_verdict(storage))
-           || q_propagate_error(error, &cause);
+    if (storage == nullptr || !storage_takes_mark(storage_section(storage))) {
+        return true;
+    }
+    if (!storage_activate(storage, &cause)) {
+        return !medium_verdict_refuses(storage_last_verdict(storage))
+               || q_propagate_error(error, &cause);
+    }
+    g_autofree char *adopt = medium_adopt_command(MEDIUM_UNPROVEN, id, storage_set_node(set));
+    return storage_last_verdict(storage) != MEDIUM_UNPROVEN
+           || q_set_error(error, Q_ERROR_IO,
+                          "storage '%s' is an empty directory without a mark: mount its file "
+                          "system. If it has none, run: %s",
+                          id, adopt);
 }
 
 bool

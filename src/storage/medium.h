@@ -13,7 +13,8 @@ const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
 MediumVerdict storage_last_verdict(const Storage *storage);
 MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's monitor */
 
-/** storage_check_medium: fails only if the storage @id is on another medium on this node */
+/** storage_check_medium: fails if the storage @id may not show its volumes on this node, because it
+ * is on another medium or is an empty directory without a mark */
 [[nodiscard]] bool storage_check_medium(StorageSet *set, const char *id, GError **error);
 
 /** storage_is_same_on: the marks show that two nodes have the same medium, whatever `shared` is.

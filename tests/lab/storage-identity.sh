@@ -63,6 +63,8 @@ ok "copies of one medium do not count as shared"
 on node1 sh -c 'printf "\ndir: typed\n\tpath %s\n\tcontent images\n\tnodes node1\n" "$0" >> /etc/pve/storage.cfg' $work/typed
 soon 30 "1 unproven" "an empty directory that was written by hand is active" state node1 typed
 is "$(findings typed)" "storage-unmarked *" "and listed"
+on node1 sh -c 'echo "virtio0: typed:107/vm-107-disk-0.raw" > /etc/pve/qemu-server/107.conf'
+is "$(run node1 qm destroy 107)" "*pvesm adopt typed*exit [!0]*" "it does not prove that a VM's disk is missing"
 quietly node1 pvesm alloc typed 105 '' 1M
 soon 30 "1 ok" "its first volume gets it a mark" state node1 typed
 on node1 sh -c 'sed "s,/typed$,/typo," /etc/pve/storage.cfg > /run/new; cp /run/new /etc/pve/storage.cfg'
