@@ -245,11 +245,6 @@ show_copies(const CliCall *call, JsonNode *answer)
         if (json_object_has_member(row, "problem")) {
             g_string_append_printf(state, ": %s", q_json_string(row, "problem", ""));
         }
-        if (json_object_has_member(row, "expires")) {
-            g_autofree char *expires = time_text(q_json_int(row, "expires", 0));
-
-            g_string_append_printf(state, ", expires %s", expires);
-        }
         if (!q_json_bool(row, "online", false)) {
             g_string_append_printf(state, " (offline, last seen %s)", seen);
         }
@@ -371,7 +366,7 @@ static const CliCommand commands[] = {
     { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_FINDS_NODE, .prepare = find_job_node, .show = show_log },
     { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },
-    { "diverged list",    &api_replication_diverged,         CLI_COLUMNS("name", "vmid", "time", "expires", "disk", "kept as", "size"), .show = show_diverged },
+    { "diverged list",    &api_replication_diverged,         CLI_COLUMNS("name", "vmid", "time", "exported", "disk", "kept as", "size"), .show = show_diverged },
     { "diverged export",  &api_replication_diverged_export,  CLI_WORDS("name", "directory") },
     { "diverged restore", &api_replication_diverged_restore, CLI_WORDS("name"), CLI_FINDS_NODE, .prepare = find_diverged },
     { "diverged discard", &api_replication_diverged_discard, CLI_WORDS("name") },

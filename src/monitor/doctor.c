@@ -18,6 +18,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_claims.h"
 #include "monitor/doctor_confinement.h"
+#include "monitor/doctor_diverged.h"
 #include "monitor/doctor_domains.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
@@ -746,6 +747,7 @@ monitor_doctor_then(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doct
     }
     check_vms(&doctor);
     check_replication(&doctor);
+    doctor_check_diverged(&doctor);
     check_targets(&doctor);
     doctor_check_domains(&doctor);
     doctor_check_encryption(&doctor);

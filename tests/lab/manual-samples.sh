@@ -104,7 +104,7 @@ shows replica-verification.md 'matches its source' '' on node1 pvesr verify 104-
 on node2 dd if=/dev/urandom of=/var/lib/vz/images/104/vm-104-disk-0.raw bs=4k count=1 conv=notrunc status=none
 within 60 on node1 pvesr run 104-0
 # A replica that a tool has changed is set aside in the state "unknown".
-shows_soon copies.md 'diverged, expires' 'diverged(?=,)' on node1 pvesr copies 104
+shows_soon copies.md '10488K diverged' 'diverged$' on node1 pvesr copies 104
 on node2 pvesr diverged discard "$(grep -o 'diverged-104-[0-9]*' <<< "$output")"
 on node1 pvesr update 104-0 --sync 1
 shows_soon synchronous-replication.md 'in sync' '' on node1 pvesr status

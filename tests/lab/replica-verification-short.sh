@@ -22,6 +22,10 @@ same "$(on node2 cksum $image)" "$(on node1 cksum $image)" "the next run repairs
 is "$(on node2 sh -c 'tail -c +4194405 "${0%/*}"/*diverged* | head -c 1' $image)" "!" "what it has overwritten is kept"
 is "$(on node2 pvesr diverged list | tr -d '\n')" "!(*[{\"]*)" "its list has no JSON"
 is "$(on node2 pvesr diverged list)" "*kept as*diverged-100-*vm-100-disk-0*vm-100-diverged-*" "but a row for each volume"
+diverged_findings() { on node3 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "diverged-data") | .node'; }
+soon 30 node2 "it is a finding" diverged_findings
+on node2 sh -c 'pvesr diverged export "$(pvesr diverged list | grep -om1 "diverged-100-[0-9]*")" /var/lib/vz/out && rm -r /var/lib/vz/out'
+soon 30 "" "until it is exported" diverged_findings
 on node2 sh -c 'pvesr diverged list | grep -o "diverged-100-[0-9]*" | sort -u | xargs -n1 pvesr diverged discard'
 is "$(verify)" "*matches its source*exit 0" "and it matches again"
 

@@ -20,7 +20,7 @@ journey('the tab lists disks, replica and what was set aside', async (it) => {
     await go(it, '/guest/100/replication');
     await copy(it, /^current node1 Disks/).waitFor();
     await copy(it, /^current node2 Replica/).waitFor();
-    await copy(it, /^unknown expires \d{4}-.* node2 diverged-100-/).waitFor();
+    await copy(it, /^unknown node2 diverged-100-/).waitFor();
 });
 
 journey('a job is verified, and gets a schedule for that', async (it) => {

@@ -84,9 +84,6 @@ copy_json(const Copy *copy)
         json_object_set_int_member(row, "time", copy->time_s);
         json_object_set_int_member(row, "age", MAX(q_clock_wall_s() - copy->time_s, 0));
     }
-    if (copy->expires_s > 0) {
-        json_object_set_int_member(row, "expires", copy->expires_s);
-    }
     if (copy->seen_s > 0) {
         json_object_set_int_member(row, "last-seen", copy->seen_s);
     }
@@ -119,8 +116,6 @@ static const ApiColumn copies_columns[] = {
     { "age", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds since then." },
     { "size", API_INTEGER, .renderer = "bytes", .doc = "Virtual size of its disks, in bytes." },
     { "name", API_STRING, .optional = true, .doc = "Name of data that was set aside." },
-    { "expires", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When data that was set aside is expected to be deleted." },
     { "problem", API_STRING, .optional = true, .doc = "Why the VM cannot start from it as it is." },
     { "position", API_STRING, .optional = true, .doc = "Branch and sync point of the data." },
     { "last-seen", API_INTEGER, .optional = true, .renderer = "timestamp",

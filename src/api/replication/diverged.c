@@ -29,11 +29,8 @@ list_run(ApiCall *call, const void *data, GError **error)
     }
     JsonArray *records = diverged_list();
     for (guint i = 0; i < json_array_get_length(records); i++) {
-        JsonObject *record = json_array_get_object_element(records, i);
-
-        if (diverged_expires_s(record) > 0) {
-            json_object_set_int_member(record, "expires", diverged_expires_s(record));
-        }
+        json_object_remove_member(json_array_get_object_element(records, i),
+                                  "expires"); /* of 0.5.0 */
     }
     return q_json_node_array(records);
 }
@@ -43,14 +40,15 @@ static const ApiColumn list_columns[] = {
     { "vmid", API_INTEGER, .doc = "VM id." },
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When it was set aside." },
     { "volumes", API_ANY, .doc = "Volumes: original name, current name and size." },
-    { "expires", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When it is expected to be deleted." },
+    { "exported", API_INTEGER, .optional = true, .renderer = "timestamp",
+      .doc = "When it was last exported." },
     { 0 },
 };
 
 const ApiMethod api_replication_diverged = {
     .name = "pvesr_diverged_list",
-    .doc = "Disks that this node had written to before it was lost, set aside for 7 days.",
+    .doc = "Disks that this node had written to before it was lost, set aside until they are "
+           "discarded.",
     .returns = API_ROWS,
     .columns = list_columns,
     .access = "root",

@@ -1,11 +1,8 @@
 #include "replication/jobs/diverged_watch.h"
 #include <syslog.h>
-#include "guest/config/file.h"
 #include "notify/notify.h"
-#include "replication/replica/copy_list.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/replica/diverged.h"
-#include "replication/replica/diverged_expiry.h"
 #include "replication/replica/store.h"
 #include "sys/log.h"
 
@@ -17,8 +14,9 @@ send_notification(CfsClient *cfs, const char *name, const char *title, const cha
     g_autofree char *message =
         g_strdup_printf("%s\n\nList all copies: pvesr copies %s\n"
                         "Switch the VM to this data: pvesr diverged restore %s\n"
-                        "Save it, on node '%s': pvesr diverged export %s DIRECTORY\n",
-                        text, vmid, name, node, name);
+                        "Save it, on node '%s': pvesr diverged export %s DIRECTORY\n"
+                        "Delete it, on that node: pvesr diverged discard %s\n",
+                        text, vmid, name, node, name, name);
     g_autoptr(NotifyEvent) event =
         notify_event_new("replication", node, NOTIFY_WARNING, title, message);
     g_autoptr(GError) error = NULL;
@@ -63,10 +61,10 @@ notify_new(CfsClient *cfs, const char *name)
 {
     g_autofree char *title = g_strdup_printf("Diverged data of VM %u was set aside on node '%s'",
                                              diverged_vmid(name), cfs_client_node(cfs));
-    g_autofree char *text =
-        g_strdup_printf("'%s' may contain writes that the VM's present disks lack. It is kept for "
-                        "7 days, or for one if its storage is nearly full.",
-                        name);
+    g_autofree char *text = g_strdup_printf(
+        "'%s' may contain writes that the VM's present disks lack. It is kept until "
+        "you discard it.",
+        name);
 
     /* Marked first: a record that cannot be written must not cause a notification every second. */
     if (set_notified(name, true) && !send_notification(cfs, name, title, text)) {
@@ -89,60 +87,5 @@ diverged_watch_report(CfsClient *cfs)
             && has_run_ended(diverged_vmid(name), q_json_int(record, "time", 0))) {
             notify_new(cfs, name);
         }
-    }
-}
-
-static bool
-may_expire(uint32_t vmid, gpointer cfs)
-{
-    g_autoptr(GError) error = NULL;
-    g_autofree char *node = guest_find_node(cfs, vmid, &error);
-
-    if (node == NULL) {
-        return error == NULL; /* the VM was destroyed */
-    }
-    /* A restore, also an interrupted one, locks the VM. */
-    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
-    bool is_free =
-        file != NULL
-        && g_strcmp0(guest_get(guest_config_main(file->config), "lock"), DIVERGED_RESTORE_LOCK)
-               != 0;
-    g_autoptr(GPtrArray) copies = is_free ? copy_list_read(cfs, vmid, NULL) : NULL;
-    for (guint i = 0; copies != NULL && i < copies->len; i++) {
-        if (copy_is_usable(copies->pdata[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool
-announce(const char *name, const char *why, gpointer cfs)
-{
-    g_autofree char *title = g_strdup_printf("Diverged data of VM %u on node '%s' expires in a day",
-                                             diverged_vmid(name), cfs_client_node(cfs));
-    g_autofree char *text = g_strdup_printf("'%s' will be deleted in 24 hours: %s.", name, why);
-
-    return send_notification(cfs, name, title, text);
-}
-
-void
-diverged_watch_expire(CfsClient *cfs)
-{
-    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
-    g_autoptr(GPtrArray) ends =
-        set != NULL ? diverged_look(set, &(DivergedExpiry){ may_expire, announce, cfs }) : NULL;
-
-    for (guint i = 0; ends != NULL && i < ends->len; i++) {
-        const DivergedEnd *end = ends->pdata[i];
-        g_autoptr(GError) error = NULL;
-
-        if (!diverged_discard(set, cfs, end->name, &error)) {
-            q_warn("cannot discard '%s', will retry: %s", end->name, error->message);
-            continue;
-        }
-        g_autofree char *line = g_strdup_printf("discarded '%s': %s", end->name, end->why);
-        q_notice("%s", line);
-        cfs_log(cfs, LOG_WARNING, "replication", "root@pam", line);
     }
 }

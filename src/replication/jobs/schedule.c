@@ -306,7 +306,6 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
         return;
     }
     schedule->house_ms = q_clock_mono_ms();
-    diverged_watch_expire(cfs);
     repair_backup_expire(q_clock_wall_s());
 }
 

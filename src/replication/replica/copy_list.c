@@ -209,7 +209,6 @@ add_diverged(Listing *listing, const char *node)
 
             copy->name = g_strdup(name->data);
             copy->time_s = q_json_int(row, "time", 0);
-            copy->expires_s = q_json_int(row, "expires", 0);
             copy->size_bytes = (uint64_t)q_json_int(row, "size", 0);
         }
     }

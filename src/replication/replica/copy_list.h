@@ -13,13 +13,12 @@ typedef enum {
 typedef struct {
     CopyKind kind;
     char *node;
-    bool online;       /* if not, the other members are the last known values */
-    int64_t seen_s;    /* when an offline node was last seen; 0: unknown */
-    char *name;        /* (nullable): of diverged data */
-    char *problem;     /* (nullable): why the VM cannot start from it as it is */
-    bool in_sync;      /* the replica has every completed write */
-    int64_t time_s;    /* of its data; 0: unknown */
-    int64_t expires_s; /* of diverged data; 0: never, or unknown */
+    bool online;    /* if not, the other members are the last known values */
+    int64_t seen_s; /* when an offline node was last seen; 0: unknown */
+    char *name;     /* (nullable): of diverged data */
+    char *problem;  /* (nullable): why the VM cannot start from it as it is */
+    bool in_sync;   /* the replica has every completed write */
+    int64_t time_s; /* of its data; 0: unknown */
     uint64_t size_bytes;
     DataPosition position;
     /* To the VM's own disks; DATA_EQUAL means current. Own disks that have a problem are compared

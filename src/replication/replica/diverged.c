@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/json_fields.h"
 #include "cfs/client/constants.h"
 #include "guest/config/file.h"
 #include "guest/volume/disks.h"
@@ -275,13 +276,45 @@ newest_first(gconstpointer a, gconstpointer b)
     return (a_s < b_s) - (a_s > b_s);
 }
 
-/* Until its first look, a set has the whole time. */
-int64_t
-diverged_expires_s(JsonObject *record)
+static gboolean
+is_on_same_storage(gconstpointer a, gconstpointer b)
 {
-    int64_t first_s = q_json_int(record, "time", 0) + (int64_t)KEEP_LOOKS * REPLICA_LOOK_S;
+    return strncmp(a, b, strcspn(a, ":") + 1) == 0;
+}
 
-    return q_json_bool(record, "found", false) ? 0 : q_json_int(record, "expires", first_s);
+static bool
+shares_storage(JsonObject *record, const GPtrArray *volids)
+{
+    g_autoptr(GPtrArray) rows = q_json_objects(record, "volumes");
+
+    for (guint i = 0; i < rows->len; i++) {
+        if (g_ptr_array_find_with_equal_func((GPtrArray *)volids,
+                                             q_json_string(rows->pdata[i], "kept", ""),
+                                             is_on_same_storage, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void
+diverged_note_shortage(const char *job, const GPtrArray *volids)
+{
+    g_autoptr(JsonArray) records = diverged_list();
+
+    for (guint i = 0; i < json_array_get_length(records); i++) {
+        JsonObject *record = json_array_get_object_element(records, i);
+        const char *name = q_json_string(record, "name", "");
+        bool blocks = shares_storage(record, volids);
+        g_autoptr(JsonObject) members = q_json_with_string("blocks", blocks ? job : "");
+        g_autoptr(GError) error = NULL;
+
+        if (blocks != g_str_equal(q_json_string(record, "blocks", ""), job)
+            && !diverged_update(name, members, &error)) {
+            q_warn("cannot record whether '%s' takes the room of a replica: %s", name,
+                   error->message);
+        }
+    }
 }
 
 static JsonObject *
@@ -295,7 +328,15 @@ status_row(JsonObject *record)
         bytes += q_json_int(json_array_get_object_element(volumes, i), "size", 0);
     }
     json_object_set_int_member(row, "size", bytes);
-    json_object_set_int_member(row, "expires", diverged_expires_s(record));
+    if (!q_json_bool(record, "notified", false)) {
+        json_object_set_int_member(row, "pending", 1);
+    }
+    if (q_json_int(record, "exported", 0) > 0) {
+        json_object_set_int_member(row, "exported", 1);
+    }
+    if (*q_json_string(record, "blocks", "") != '\0') {
+        json_object_set_string_member(row, "blocks", q_json_string(record, "blocks", ""));
+    }
     q_json_set_optional(row, "position", q_json_string(record, "position", NULL));
     return row;
 }
@@ -375,7 +416,13 @@ diverged_export(StorageSet *set, const char *name, const char *folder, GError **
             return false;
         }
     }
-    return q_sync_path(folder, 0, error); /* the set may be discarded next */
+    if (!q_sync_path(folder, 0, error)) { /* the set may be discarded next */
+        return false;
+    }
+    /* An unfinished set can get more volumes. */
+    g_autoptr(JsonObject) members = q_json_with_int("exported", q_clock_wall_s());
+    return json_object_has_member(record, "unfinished") || diverged_update(name, members, error)
+           || q_prefix_error(error, "the images are complete, but the export is not recorded: ");
 }
 
 /* Who has attached such a volume to the guest wants to keep it. */

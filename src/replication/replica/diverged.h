@@ -11,7 +11,9 @@
  * touches them, with a record in /var/lib/quorate/diverged/NAME.json.
  */
 
-/* The status key with a node's sets: NAME -> {position, time, size, expires}. */
+/* The status key with a node's sets: NAME -> {position, time, size}. A set has `pending` until
+ * the run that made it has ended, `exported` after an export, and in `blocks` the ID of a job whose
+ * replica has no room beside it. */
 #define DIVERGED_STATUS_KEY "diverged"
 
 /* The `lock` of a VM during diverged_restore(). Older releases know it too. */
@@ -49,18 +51,17 @@ bool diverged_forget(const char *name, GError **error); /* removes it, but no vo
 JsonArray *diverged_list(void);
 
 /** diverged_find: lists all local storages, and writes the records that were lost with a system
- * disk. They have `found`, and neither a position nor the original names. Such a set never expires.
- */
+ * disk. They have `found`, and neither a position nor the original names. */
 void diverged_find(StorageSet *set, CfsClient *cfs);
 
-/** diverged_expires_s: when the set of @record is deleted if its node stays up and its storage does
- *  not fill, by the wall clock at the last diverged_look(). 0: never */
-int64_t diverged_expires_s(JsonObject *record);
+/** diverged_note_shortage: the replica of @job has no room on the storages of @volids (element-type
+ *  utf8). The sets there are marked as blocking it. An empty @volids removes those marks. */
+void diverged_note_shortage(const char *job, const GPtrArray *volids);
 
 /** diverged_status_text: (transfer full): DIVERGED_STATUS_KEY for the @records of diverged_list().
  *  If they do not all fit, the oldest are left out. */
 char *diverged_status_text(JsonArray *records);
 
-/** diverged_export: copies the images of @name to @folder. */
+/** diverged_export: copies the images of @name to @folder, and records that. */
 bool diverged_export(StorageSet *set, const char *name, const char *folder, GError **error);
 bool diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error);

@@ -274,7 +274,7 @@ diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArra
                                             : NULL;
 
         if (copy == NULL || (copy->reserved_bytes > 0 && !storage_unreserve(set, kept, error))) {
-            diverged_discard(set, cfs, name, NULL); /* or else it expires */
+            diverged_discard(set, cfs, name, NULL);
             return false;
         }
     }

@@ -2,9 +2,7 @@
 #include "replication/core/replica.h"
 #include "replication/replica/diverged.h"
 
-/* What diverged.c, diverged_keep.c and diverged_expiry.c share. */
-
-enum { DAY_LOOKS = 86400 / REPLICA_LOOK_S, KEEP_LOOKS = 7 * DAY_LOOKS };
+/* What diverged.c and diverged_keep.c share. */
 
 QFileLock *diverged_lock(GError **error); /* of all records, for diverged_write() */
 bool diverged_write(const char *name, JsonObject *record, GError **error) Q_MUST_CHECK;

@@ -263,6 +263,20 @@ confirm(Receiver *receiver, GError **error)
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 
+/* Diverged data never expires, so its finding has to show what it costs. */
+static void
+note_shortage(const Receiver *receiver, bool is_full)
+{
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+
+    for (guint i = 0; is_full && i < receiver->volumes->len; i++) {
+        g_ptr_array_add(volids, ((Volume *)receiver->volumes->pdata[i])->volid);
+    }
+    if (!receiver->is_migration) {
+        diverged_note_shortage(receiver->job, volids);
+    }
+}
+
 /* @continues: (out): set if the volumes follow */
 static bool
 begin(Receiver *receiver, bool *continues, GError **error)
@@ -309,6 +323,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
         || !receive_work_long(receiver, receive_keep_previous, error)) {
         return false;
     }
+    note_shortage(receiver, false);
     receive_watch_images(receiver);
     receiver->writer =
         receiver->mode == RECEIVE_SESSION ? replica_writer_new(receiver->volumes) : NULL;
@@ -710,6 +725,9 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
         }
         q_notice("replication of VM %u from node '%s' (job %s): %s", receiver.vmid, source, job,
                  error->message);
+    }
+    if (g_error_matches(error, Q_ERROR, Q_ERROR_FULL)) {
+        note_shortage(&receiver, true);
     }
     g_autoptr(JsonObject) unsent = receive_end_scan(&receiver);
     zfs_cache_enable(false);

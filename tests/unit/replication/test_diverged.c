@@ -1,9 +1,7 @@
 #include "replication/replica/diverged.h"
 #include "cfs/host/status.h"
 #include "place.h"
-#include "replication/replica/diverged_expiry.h"
 #include "replication/replica/diverged_keep.h"
-#include "sys/clock.h"
 
 #define NAME "diverged-100-1772226450"
 
@@ -44,86 +42,52 @@ check_kept(const char *storage)
     g_assert_cmpint(place_sh("rm -r /var/lib/out /var/lib/quorate/diverged"), ==, 0);
 }
 
-static struct {
-    bool is_last_copy, cannot_notify;
-    int announcements;
-} cluster;
-
-static bool
-may_expire(uint32_t vmid, gpointer data)
+/* (transfer full): the published @key of the set, as text; "" if it has none */
+static char *
+published(const char *key)
 {
-    g_assert_cmpuint(vmid, ==, 100);
-    return !cluster.is_last_copy;
+    g_autoptr(JsonArray) records = diverged_list();
+    g_autofree char *text = diverged_status_text(records);
+    g_autoptr(JsonObject) status = q_json_parse_object(text, -1, NULL);
+    JsonNode *value = json_object_get_member(q_json_object(status, NAME), key);
+
+    return value != NULL ? q_json_text(value, Q_JSON_COMPACT) : g_strdup("");
 }
 
-static bool
-announce(const char *name, const char *why, gpointer data)
-{
-    cluster.announcements += !cluster.cannot_notify;
-    return !cluster.cannot_notify;
-}
-
-static const DivergedExpiry expiry = { may_expire, announce, NULL };
-
-static guint
-ends_after(StorageSet *set, int looks)
-{
-    g_autofree char *command = g_strdup_printf("sed -i 's/\"looks\" *: *[0-9]*/\"looks\":%d/' "
-                                               "/var/lib/quorate/diverged/" NAME ".json",
-                                               looks);
-
-    g_assert_cmpint(place_sh(command), ==, 0);
-    g_autoptr(GPtrArray) ends = diverged_look(set, &expiry);
-    return ends->len;
-}
-
-static int64_t
-hours_left(void)
-{
-    g_autoptr(JsonObject) record = diverged_read(NAME, NULL);
-
-    return (diverged_expires_s(record) - q_clock_wall_s() + 1800) / 3600;
-}
-
-/* The wall clock of a node may jump by years: only time that has passed counts. */
 static void
-test_kept_long_enough(void)
+assert_published(const char *key, const char *wanted)
+{
+    g_autofree char *value = published(key);
+
+    g_assert_cmpstr(value, ==, wanted);
+}
+
+static void
+test_published(void)
 {
     g_autoptr(StorageSet) set = place_storages();
     g_autofree char *volid = place_disk(set, "files", "mine");
-    g_autoptr(GError) error = NULL;
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
 
-    g_assert_true(diverged_keep(set, NULL, NAME, volid, &error));
-    g_assert_no_error(error);
-    g_assert_cmpint(place_sh("cd /var/lib/quorate/diverged && "
-                             "sed -i 's/\"time\" *: *[0-9]*/\"time\":1/' " NAME ".json"),
-                    ==, 0);
-    for (int look = 0; look < 2; look++) {
-        g_autoptr(GPtrArray) old = diverged_look(set, &expiry);
-        g_assert_cmpuint(old->len, ==, 0);
-    }
-    g_assert_cmpint(hours_left(), ==, 168);
-    g_assert_cmpuint(ends_after(set, 863), ==, 0);
-    g_assert_cmpint(hours_left(), ==, 24);
-    g_assert_cmpint(cluster.announcements, ==, 0);
-    g_assert_cmpuint(ends_after(set, 864), ==, 0);
-    g_assert_cmpuint(ends_after(set, 1007), ==, 0);
-    g_assert_cmpint(cluster.announcements, ==, 1);
-    g_autoptr(GPtrArray) old = diverged_look(set, &expiry);
-    g_assert_cmpuint(old->len, ==, 1);
-    g_assert_cmpstr(((DivergedEnd *)old->pdata[0])->name, ==, NAME);
+    g_assert_true(diverged_keep(set, NULL, NAME, volid, NULL));
+    g_assert_true(diverged_finish(set, NAME, NULL));
+    g_assert_cmpint(place_sh("mkdir /var/lib/out && touch /var/lib/out/vm-100-disk-0.raw"), ==, 0);
+    g_assert_false(diverged_export(set, NAME, "/var/lib/out", NULL));
+    assert_published("exported", "");
+    g_assert_true(diverged_export(set, NAME, "/var/lib/out/new", NULL));
+    assert_published("exported", "1");
 
-    cluster.is_last_copy = true;
-    g_assert_cmpuint(ends_after(set, 2000), ==, 0);
-    cluster.is_last_copy = false;
-    cluster.cannot_notify = true;
-    g_assert_cmpuint(ends_after(set, 3000), ==, 0);
-    g_assert_cmpuint(ends_after(set, 4000), ==, 0);
-    cluster.cannot_notify = false;
-    g_assert_cmpuint(ends_after(set, 5000), ==, 0);
-    g_assert_cmpuint(ends_after(set, 5144), ==, 1);
-    g_assert_cmpint(cluster.announcements, ==, 2);
-    g_assert_cmpint(place_sh("rm -r /var/lib/quorate/diverged /var/lib/files/images"), ==, 0);
+    g_ptr_array_add(volids, (char *)"files2:101/vm-101-disk-0.raw");
+    diverged_note_shortage("101-0", volids);
+    assert_published("blocks", "");
+    g_ptr_array_add(volids, (char *)"files:101/vm-101-disk-1.raw");
+    diverged_note_shortage("101-0", volids);
+    g_ptr_array_set_size(volids, 0);
+    diverged_note_shortage("102-0", volids);
+    assert_published("blocks", "\"101-0\"");
+    diverged_note_shortage("101-0", volids);
+    assert_published("blocks", "");
+    g_assert_cmpint(place_sh("cd /var/lib && rm -r out quorate/diverged files/images"), ==, 0);
 }
 
 static void
@@ -143,15 +107,7 @@ test_little_room(void)
     g_assert_error(error, Q_ERROR, Q_ERROR_FULL);
     g_ptr_array_set_size(volids, 1);
     g_assert_true(diverged_check_room(set, volids, NULL));
-
-    g_assert_true(diverged_keep(set, NULL, NAME, volids->pdata[0], NULL));
-    g_assert_cmpuint(ends_after(set, 0) + ends_after(set, 200), ==, 0);
-    g_assert_cmpint(place_sh("fallocate -l 7M /var/lib/files/full"), ==, 0);
-    g_assert_cmpuint(ends_after(set, 100), ==, 0);
-    g_assert_cmpint(hours_left(), ==, 24);
-    g_assert_cmpuint(ends_after(set, 243), ==, 0);
-    g_assert_cmpuint(ends_after(set, 244), ==, 1);
-    g_assert_cmpint(place_sh("rm -r /var/lib/quorate/diverged; umount /var/lib/files"), ==, 0);
+    g_assert_cmpint(place_sh("umount /var/lib/files"), ==, 0);
 }
 
 static void
@@ -235,7 +191,7 @@ main(int argc, char **argv)
         g_print("1..0 # SKIP a mount namespace needs root\n");
         return 77;
     }
-    g_test_add_func("/diverged/kept-long-enough", test_kept_long_enough);
+    g_test_add_func("/diverged/published", test_published);
     g_test_add_func("/diverged/little-room", test_little_room);
     g_test_add_func("/diverged/same-second", test_same_second);
     g_test_add_func("/diverged/status-limit", test_status_limit);

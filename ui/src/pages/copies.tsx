@@ -1,5 +1,5 @@
 import { call } from '../api/call.ts';
-import { bytes, dateTime, later, shortTime } from '../core/text.ts';
+import { bytes, later, shortTime } from '../core/text.ts';
 import { guestOf, now, replications } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
@@ -17,7 +17,6 @@ interface DiskCopy {
     state: string;
     size: number;
     time?: number;
-    expires?: number;
     name?: string;
     problem?: string;
     'last-seen'?: number;
@@ -38,9 +37,6 @@ function CopyState({ copy }: { copy: DiskCopy }) {
         <>
             <State of={copy.problem || !copy.online ? 'warn' : look} text={t(word)} />
             {copy.problem && <small class="condition">{copy.problem}</small>}
-            {copy.expires !== undefined && (
-                <small class="condition">{t('expires {time}', { time: dateTime(copy.expires).slice(0, -3) })}</small>
-            )}
             {!copy.online && (
                 <small class="condition">
                     {seen ? t('offline, last seen {time}', { time: shortTime(seen, now.value) }) : t('offline')}

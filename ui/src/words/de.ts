@@ -235,7 +235,6 @@ export const de: Record<string, string> = {
     'The VM must be stopped. It is switched to this data, and its present disks are set aside in turn.':
         'Die VM muss gestoppt sein. Sie wird auf diese Daten umgestellt, und ihre jetzigen Platten werden beiseitegelegt.',
     'The VM moves to {node}.': 'Die VM wechselt auf {node}.',
-    'expires {time}': 'läuft ab {time}',
     'Export {name}': '{name} exportieren',
     'Its disk images are copied into a directory on {node}.':
         'Die Plattenabbilder werden in ein Verzeichnis auf {node} kopiert.',

@@ -1,0 +1,5 @@
+#pragma once
+#include "monitor/findings.h"
+
+/** doctor_check_diverged: sets of diverged data that are not exported, or take a replica's room */
+void doctor_check_diverged(Doctor *doctor);
