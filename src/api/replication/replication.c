@@ -92,7 +92,8 @@ check_schedule(const char *name, const char *value, GError **error)
         API_PARAM(JobArgs, verify_schedule, API_TEXT, API_NAME("verify-schedule"),                 \
                   .optional = true, .max_length = 128, .format = "pve-calendar-event",             \
                   .check = check_schedule,                                                         \
-                  .doc = "When to compare the replica with its source: a calendar event."),        \
+                  .doc = "When to compare the replica with its source: a calendar event. "         \
+                         "Default: weekly, at low priority."),                                     \
         API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
                   .doc = "Source node; set automatically."),                                       \
         API_PARAM(JobArgs, remove_job, API_ENUM, .optional = true, API_VALUES("local", "full"),    \

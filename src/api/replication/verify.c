@@ -7,12 +7,14 @@
 
 typedef struct {
     char *node, *id;
-    bool force;
+    bool force, low_priority;
 } VerifyArgs;
 
 static const ApiParam verify_params[] = {
     API_PARAM(VerifyArgs, node, API_NODE, .doc = "Node that has the VM."),
     API_PARAM(VerifyArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job ID."),
+    API_PARAM(VerifyArgs, low_priority, API_BOOLEAN, API_NAME("low-priority"), .optional = true,
+              .doc = "Read for about a quarter of the time, as the weekly verification does."),
     { 0 },
 };
 
@@ -69,7 +71,8 @@ verify_run(ApiCall *call, const void *data, GError **error)
                            .open = stream_open,
                            .network = network,
                            .data = api_ops(call),
-                           .say = ops_say };
+                           .say = ops_say,
+                           .is_low_priority = ((const VerifyArgs *)data)->low_priority };
     return verify_job(&run, error) ? q_json_node_null() : NULL;
 }
 

@@ -402,6 +402,42 @@ verification_due(const Verification *record, const char *schedule, int64_t now_s
     return next_s > 0 && next_s <= now_s ? VERIFICATION_DUE : VERIFICATION_NOT_DUE;
 }
 
+constexpr int64_t HOUR_S = 3600;
+constexpr int64_t DAY_S = 24 * HOUR_S;
+constexpr int64_t WEEK_S = 7 * DAY_S;
+
+/* Multiples of the golden ratio keep consecutive IDs far apart. */
+static int64_t
+time_of_week_s(const char *job)
+{
+    const char *dash = strchr(job, '-');
+    uint32_t vmid = (uint32_t)g_ascii_strtoull(job, NULL, 10);
+    uint32_t number = dash != NULL ? (uint32_t)g_ascii_strtoull(dash + 1, NULL, 10) : 0;
+    uint32_t fraction = vmid * 0x9e3779b9U + number * 0x6a09e667U;
+
+    return (int64_t)((uint64_t)fraction * WEEK_S >> 32);
+}
+
+VerificationDue
+verification_due_weekly(const Verification *record, const VerificationWeek *week)
+{
+    if (week->awake_s < HOUR_S) {
+        return VERIFICATION_NOT_DUE;
+    }
+    if (record->scheduled_s <= 0 || record->scheduled_s > week->now_s) {
+        return VERIFICATION_RESTART_SCHEDULE;
+    }
+    int64_t late_s = (week->now_s + WEEK_S - time_of_week_s(week->job)) % WEEK_S;
+    int64_t age_s = week->now_s - record->scheduled_s;
+    bool is_owed = age_s - late_s >= DAY_S;
+    bool is_retry = record->error != NULL && age_s >= DAY_S;
+    bool has_paused = week->now_s - week->last_start_s >= MIN(WEEK_S / 2 / week->jobs, DAY_S);
+
+    return (is_owed && late_s < HOUR_S) || ((is_owed || is_retry) && has_paused)
+               ? VERIFICATION_DUE
+               : VERIFICATION_NOT_DUE;
+}
+
 char *
 verification_repair_name(const Verification *record, const char *job)
 {

@@ -93,6 +93,24 @@ typedef enum {
 VerificationDue verification_due(const Verification *record, const char *schedule, int64_t now_s,
                                  GTimeZone *zone);
 
+/* What decides when a job without a `verify-schedule` is verified. */
+typedef struct {
+    const char *job;
+    int64_t now_s;
+    int64_t awake_s;      /* how long the node's scheduler has run */
+    unsigned jobs;        /* of the node, without a schedule; at least 1 */
+    int64_t last_start_s; /* the latest scheduled_s among them */
+} VerificationWeek;
+
+/**
+ * verification_due_weekly:
+ *
+ * Each job has its own time of the week, which follows from its ID. A verification that has missed
+ * that time or has failed is made up for, but those of one node are spread over half a week. None
+ * begins in the first hour after a boot, or within a day of the last.
+ */
+VerificationDue verification_due_weekly(const Verification *record, const VerificationWeek *week);
+
 /** verification_repair_name: (transfer full): identifies the differences, so that the target keeps
  *  one copy however often the run is retried. */
 char *verification_repair_name(const Verification *record, const char *job);

@@ -26,6 +26,7 @@ typedef struct {
     GuestPace *pace;      /* (nullable): of a migration, whose memory has the same limit */
     GCancellable *cancel; /* (nullable) */
     bool unlimited;       /* ignores the job's rate limit, and does not give way to a shutdown */
+    bool is_low_priority; /* of a verification: it pauses for most of the time */
     /* Of a synchronous job. */
     bool continues;                 /* the job's log is appended to */
     const char *session;            /* its ID; a migration's mirror has one too */

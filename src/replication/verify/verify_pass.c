@@ -22,6 +22,8 @@ enum {
     WINDOWS_PER_S = 8,      /* under a rate limit */
     MISMATCHES_MAX = 65536, /* a pass ends early with so many */
     PASS_MS = 60000,
+    PAUSE_FACTOR = 3,        /* at low priority: the pause after a window, by that window's time */
+    PAUSE_MAX_MS = 1000,     /* operations on the VM wait for its end */
     SESSION_CHECK_MS = 3000, /* a session notices a change of the TPM state within this time */
 };
 
@@ -266,13 +268,18 @@ compare_window(Pass *pass, ReplicationImage *image, GError **error)
     return true;
 }
 
+/* An I/O priority would reach neither QEMU's reads nor ZFS. Pauses that grow with the time of a
+ * window give way when the disks of either node are busy. */
 static void
-keep_rate(const Pass *pass)
+keep_rate(const Pass *pass, int64_t window_ms)
 {
     double rate_mb_s = pass->run->job->rate_mb_s;
     int64_t due_ms = rate_mb_s > 0 ? (int64_t)((double)pass->read_bytes / rate_mb_s / 1000) : 0;
     int64_t early_ms = pass->started_ms + due_ms - q_clock_mono_ms();
 
+    if (pass->run->run->is_low_priority) {
+        early_ms = MAX(early_ms, MIN(window_ms * PAUSE_FACTOR, PAUSE_MAX_MS));
+    }
     if (early_ms > 0) {
         g_usleep((gulong)early_ms * 1000);
     }
@@ -303,13 +310,15 @@ compare(Pass *pass, ReplicationCapture *capture, GError **error)
     pass->holes = (Holes){ run->stream, 0, image };
     pass->started_ms = q_clock_mono_ms();
     for (bool more = true; more && pass->result->end_offset < pass->result->size_bytes;) {
+        int64_t began_ms = q_clock_mono_ms();
+
         if (!check_same_process(pass, error)
             || !holes_skip(&pass->holes, &pass->result->end_offset, error)
             || (pass->result->end_offset < pass->result->size_bytes
                 && !compare_window(pass, image, error))) {
             return false;
         }
-        keep_rate(pass);
+        keep_rate(pass, q_clock_mono_ms() - began_ms);
         more = may_continue(pass);
     }
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error)

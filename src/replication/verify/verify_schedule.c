@@ -53,25 +53,66 @@ is_ready(CfsClient *cfs, const ReplicationJob *job)
            && replication_check_here(cfs, job, NULL);
 }
 
-/* Returns: (nullable): the due job that has waited longest */
+static bool
+is_ours(CfsClient *cfs, const ReplicationJob *job)
+{
+    return !job->disabled && job->remove_job == NULL
+           && g_strcmp0(job->source, cfs_client_node(cfs)) == 0;
+}
+
+/* Returns: false if the weekly verifications were already checked in this minute */
+static bool
+read_week(VerifySchedule *schedule, CfsClient *cfs, GPtrArray *jobs, VerificationWeek *week)
+{
+    int64_t now_s = q_clock_wall_s();
+
+    if (schedule->minute == now_s / 60) {
+        return false;
+    }
+    schedule->minute = now_s / 60;
+    schedule->began_s = schedule->began_s > 0 ? MIN(schedule->began_s, now_s) : now_s;
+    *week = (VerificationWeek){ .now_s = now_s, .awake_s = now_s - schedule->began_s };
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->verify_schedule == NULL && is_ours(cfs, job)) {
+            g_autoptr(Verification) record = verify_record_read(cfs, job, NULL);
+
+            week->jobs++;
+            week->last_start_s = MAX(week->last_start_s, record != NULL ? record->scheduled_s : 0);
+        }
+    }
+    return true;
+}
+
+static VerificationDue
+check_due(const ReplicationJob *job, const Verification *record, VerificationWeek *week)
+{
+    if (job->verify_schedule == NULL) {
+        week->job = job->id;
+        return verification_due_weekly(record, week);
+    }
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+    return verification_due(record, job->verify_schedule, q_clock_wall_s(), zone);
+}
+
+/* @week: (nullable): NULL leaves out the jobs without a schedule.
+ * Returns: (nullable): the due job that has waited longest */
 static const ReplicationJob *
-find_due(CfsClient *cfs, GPtrArray *jobs)
+find_due(CfsClient *cfs, GPtrArray *jobs, VerificationWeek *week)
 {
     const ReplicationJob *chosen = NULL;
     int64_t oldest_s = G_MAXINT64;
 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        bool applies = job->verify_schedule != NULL && !job->disabled && job->remove_job == NULL
-                       && g_strcmp0(job->source, cfs_client_node(cfs)) == 0;
+        bool applies = (job->verify_schedule != NULL || week != NULL) && is_ours(cfs, job);
         g_autoptr(Verification) record = applies ? verify_record_read(cfs, job, NULL) : NULL;
 
         if (record == NULL) {
             continue;
         }
-        g_autoptr(GTimeZone) zone = g_time_zone_new_local();
-        VerificationDue due =
-            verification_due(record, job->verify_schedule, q_clock_wall_s(), zone);
+        VerificationDue due = check_due(job, record, week);
         if (due == VERIFICATION_NOT_DUE || verify_record_awaits_run(cfs, job)) {
             continue;
         }
@@ -99,14 +140,17 @@ verify_schedule(VerifySchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
         g_clear_object(&schedule->process);
     }
     bool busy = verify_clean_up(cfs) || schedule->process != NULL;
-    const ReplicationJob *job = find_due(cfs, jobs);
+    VerificationWeek week;
+    const ReplicationJob *job =
+        find_due(cfs, jobs, read_week(schedule, cfs, jobs, &week) ? &week : NULL);
     if (busy || job == NULL) {
         return;
     }
     if (verify_record_update(cfs, job, restart_schedule, NULL, &error)) {
         schedule->process =
             g_subprocess_new(G_SUBPROCESS_FLAGS_STDOUT_SILENCE | G_SUBPROCESS_FLAGS_STDERR_SILENCE,
-                             &error, "quorate", "pvesr", "verify", job->id, NULL);
+                             &error, "quorate", "pvesr", "verify", job->id, "--low-priority",
+                             job->verify_schedule == NULL ? "1" : "0", NULL);
     }
     if (error != NULL) {
         q_warn("job %s: cannot start its verification: %s", job->id, error->message);

@@ -78,7 +78,7 @@ const fields = (schemas: Schemas): Field[] => [
     {
         name: 'verify-schedule',
         label: t('Verification times'),
-        placeholder: t('never'),
+        placeholder: t('weekly, at low priority'),
         help: t('When to compare the replica with its source, for example: sun 3:00'),
     },
     { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', min: 1, placeholder: t('none') },

@@ -247,6 +247,7 @@ export const de: Record<string, string> = {
     'Restore diverged data': 'Abweichende Daten wiederherstellen',
     'Verify replica': 'Replikat prüfen',
     'no usable replica': 'kein nutzbares Replikat',
+    'weekly, at low priority': 'wöchentlich, mit niedriger Priorität',
     'Verification times': 'Prüfzeiten',
     'When to compare the replica with its source, for example: sun 3:00':
         'Wann das Replikat mit seiner Quelle verglichen wird, zum Beispiel: sun 3:00',

@@ -157,6 +157,89 @@ test_lost(void)
     g_assert_true(g_str_has_suffix(remedy, "pvesr verify 100-0"));
 }
 
+enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, JOBS = 28 };
+
+typedef struct {
+    Verification records[JOBS];
+    int counts[JOBS], per_day[7];
+} WeeklyNode;
+
+/* Runs a node's scheduler for a week from its boot at @boot_s. */
+static void
+run_week(WeeklyNode *node, int64_t boot_s)
+{
+    memset(node->counts, 0, sizeof node->counts);
+    memset(node->per_day, 0, sizeof node->per_day);
+    for (int64_t awake_s = 0; awake_s < WEEK_S; awake_s += 600) {
+        VerificationWeek week = { .now_s = boot_s + awake_s, .awake_s = awake_s, .jobs = JOBS };
+
+        for (int i = 0; i < JOBS; i++) {
+            week.last_start_s = MAX(week.last_start_s, node->records[i].scheduled_s);
+        }
+        for (int i = 0; i < JOBS; i++) {
+            char id[16];
+
+            g_snprintf(id, sizeof id, "%d-0", 100 + i);
+            week.job = id;
+            VerificationDue due = verification_due_weekly(&node->records[i], &week);
+            if (due != VERIFICATION_NOT_DUE) {
+                g_assert_cmpint(awake_s, >=, HOUR_S);
+                node->records[i].scheduled_s = week.now_s;
+            }
+            if (due == VERIFICATION_DUE) {
+                node->counts[i]++;
+                node->per_day[awake_s / DAY_S]++;
+                break; /* one at a time */
+            }
+        }
+    }
+}
+
+static void
+assert_spread(const WeeklyNode *node, int least_per_job, int most_per_job, int most_per_day)
+{
+    for (int i = 0; i < JOBS; i++) {
+        g_assert_cmpint(node->counts[i], >=, least_per_job);
+        g_assert_cmpint(node->counts[i], <=, most_per_job);
+    }
+    for (int day = 0; day < 7; day++) {
+        g_assert_cmpint(node->per_day[day], <=, most_per_day);
+    }
+}
+
+static void
+test_weekly(void)
+{
+    WeeklyNode node = { 0 };
+    int64_t now_s = 1800000000;
+
+    run_week(&node, now_s); /* after an upgrade */
+    assert_spread(&node, 0, 1, 5);
+    run_week(&node, now_s + WEEK_S);
+    assert_spread(&node, 1, 1, 6);
+    run_week(&node, now_s + 10 * WEEK_S); /* after a long power-off */
+    assert_spread(&node, 1, 2, 12);
+}
+
+static void
+test_weekly_retry(void)
+{
+    Verification record = { 0 };
+    VerificationWeek week = { "100-0", 1800000000, WEEK_S, 1, 1800000000 };
+
+    for (record.scheduled_s = week.now_s;
+         verification_due_weekly(&record, &week) != VERIFICATION_DUE;) {
+        week.now_s += 60;
+    }
+    record.scheduled_s = week.last_start_s = week.now_s;
+    week.now_s += DAY_S;
+    g_assert_cmpint(verification_due_weekly(&record, &week), ==, VERIFICATION_NOT_DUE);
+    record.error = (char *)"the VM has migrated";
+    g_assert_cmpint(verification_due_weekly(&record, &week), ==, VERIFICATION_DUE);
+    week.now_s -= HOUR_S;
+    g_assert_cmpint(verification_due_weekly(&record, &week), ==, VERIFICATION_NOT_DUE);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -167,5 +250,7 @@ main(int argc, char **argv)
     g_test_add_func("/verification/due", test_due);
     g_test_add_func("/verification/option", test_option);
     g_test_add_func("/verification/lost", test_lost);
+    g_test_add_func("/verification/weekly", test_weekly);
+    g_test_add_func("/verification/weekly-retry", test_weekly_retry);
     return g_test_run();
 }
