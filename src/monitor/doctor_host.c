@@ -129,8 +129,9 @@ check_sending(CfsClient *cfs)
 
         if (is_zfs_here(cfs, storage) && is_encrypted(storage)) {
             g_autofree char *text = g_strdup_printf(
-                "has OpenZFS %s, which can damage snapshots on the encrypted storage '%s' when "
-                "replication or a migration sends them",
+                "has OpenZFS %s, which could damage snapshots on the encrypted storage '%s' if it "
+                "sent "
+                "them, so replication and migration copy its disks without their snapshots",
                 version, q_section_id(storage));
             JsonObject *row = add_row(rows, WARNING, SEND_CHECK, text,
                                       "Upgrade that node to Debian 13, or to OpenZFS 2.2.8, 2.3.3 "

@@ -1,7 +1,7 @@
 libnfs_dep = dependency('libnfs')
 storage = static_library('storage',
   'partial.c',
-  'lvm_space.c', 'zero.c',
+  'lvm_space.c', 'zero.c', 'zfspool_encrypted.c',
   'mark.c', 'medium.c',
   'claim_conflicts.c', 'claims.c', 'deletion_gate.c', 'openers.c',
   'confined_images.c', 'handle.c', 'backing.c', 'open.c', 'open_volume.c', 'outside_links.c',
@@ -13,5 +13,5 @@ storage = static_library('storage',
   'probe.c', 'pump.c', 'rbd.c', 'reach.c', 'reserve.c', 'scan.c', 'state.c', 'storage.c', 'transfer.c', 'transfer_folder.c', 'upload.c', 'volume.c', 'zfspool.c', 'zfspool_command.c', 'zfspool_direct.c', 'zfspool_stage.c',
   'restic/backend_dir.c', 'restic/backend_http.c', 'restic/backups.c', 'restic/catalog.c', 'restic/command.c', 'restic/http.c',
   'restic/plugin.c', 'restic/repository.c', 'restic/shared_lock.c', 'restic/state.c', 'restic/store.c',
-  dependencies: [base_dep, sys_dep, cfs_dep, storage_core_dep, guest_core_dep, operation_core_dep, libnfs_dep, restic_core_dep])
+  dependencies: [base_dep, sys_dep, host_dep, cfs_dep, storage_core_dep, guest_core_dep, operation_core_dep, libnfs_dep, restic_core_dep])
 storage_dep = declare_dependency(link_with: storage, dependencies: [base_dep, sys_dep, cfs_dep, storage_core_dep])

@@ -130,6 +130,8 @@ typedef struct {
                            char **inside, GError **error);
     void (*close_snapshot)(const QSection *section, const char *name, const char *snapshot);
 
+    /** check_send: (nullable): as storage_check_send() */
+    bool (*check_send)(const QSection *section, const char *name, GError **error);
     bool (*send)(const QSection *section, const char *name, const char *base, const char *snapshot,
                  int fd, GError **error);
     bool (*receive)(const QSection *section, const char *name, const char *base,

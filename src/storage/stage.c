@@ -121,6 +121,6 @@ storage_send_rest(StorageSet *set, const char *volid, const char *token, int fd,
     if (staged.stage->send_rest == NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "cannot resume a stream of '%s'", volid);
     }
-    return staged.stage->send_rest(token, fd, error)
+    return (storage_check_send(set, volid, error) && staged.stage->send_rest(token, fd, error))
            || q_prefix_error(error, "sending the rest of '%s': ", volid);
 }

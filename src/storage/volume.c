@@ -686,6 +686,16 @@ storage_receive(StorageSet *set, const char *volid, const char *base, const char
 /* ------------------------------------------------------------------ stages */
 
 bool
+storage_check_send(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return find(set, volid, &volume, error)
+           && (volume.plugin->check_send == NULL
+               || volume.plugin->check_send(volume.section, volume.name, error));
+}
+
+bool
 storage_streams(StorageSet *set, const char *volid, const char *storage)
 {
     g_auto(Volume) volume = { 0 };
@@ -695,7 +705,12 @@ storage_streams(StorageSet *set, const char *volid, const char *storage)
     }
     const QSection *there =
         storage != NULL ? storage_set_section(set, storage, NULL) : volume.section;
-    return there != NULL && storage_section_streams(volume.section, volume.format, there);
+    if (there == NULL || !storage_section_streams(volume.section, volume.format, there)) {
+        return false;
+    }
+    /* A pool that does not respond fails the stream later, and must not change the method. */
+    g_autoptr(GError) fault = NULL;
+    return storage_check_send(set, volid, &fault) || fault->code != Q_ERROR_UNSUPPORTED;
 }
 
 bool

@@ -122,6 +122,10 @@ bool storage_receive(StorageSet *set, const char *volid, const char *base, const
  * snapshots until the commit or drop.
  */
 
+/** storage_check_send: Errors: Q_ERROR_UNSUPPORTED: this node's tools could damage @volid if they
+ *  sent it, so it has no streams; others: that is unknown */
+[[nodiscard]] bool storage_check_send(StorageSet *set, const char *volid, GError **error);
+
 /** storage_streams: whether copies of @volid are best made of its snapshots, on @storage (NULL: the
  *  same) of another node. */
 bool storage_streams(StorageSet *set, const char *volid, const char *storage);

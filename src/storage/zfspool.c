@@ -702,7 +702,8 @@ zfs_send(const QSection *section, const char *name, const char *base, const char
     g_autofree char *from = base != NULL ? g_strconcat("@", base, NULL) : NULL;
     const char *const argv[] = { "zfs", "send", from != NULL ? "-i" : what, from, what, NULL };
 
-    return zfs_run(argv, &(QRunOptions){ .output_fd = fd }, error);
+    return zfs_check_send(section, name, error)
+           && zfs_run(argv, &(QRunOptions){ .output_fd = fd }, error);
 }
 
 static bool
@@ -770,6 +771,7 @@ const StoragePlugin storage_zfspool = {
     .reclaim = zfs_fork_reclaim,
     .open_snapshot = zfs_open_snapshot,
     .close_snapshot = zfs_close_snapshot,
+    .check_send = zfs_check_send,
     .send = zfs_send,
     .receive = zfs_receive,
     .stage = &zfs_stage,

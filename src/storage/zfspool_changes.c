@@ -88,6 +88,9 @@ zfs_changes(const QSection *section, const char *name, const char *base, const c
     if (g_str_equal(base, snapshot)) {
         return true;
     }
+    if (!zfs_check_send(section, name, error)) {
+        return false;
+    }
     if (zfs_is_file(section, name)) {
         return file_changes(section, name, from, to, snapshot, changes, error);
     }

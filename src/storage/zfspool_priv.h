@@ -42,6 +42,8 @@ bool zfs_list_snapshots(const char *what, GPtrArray *found, GError **error);
 bool zfs_check_arrived(const char *dataset, const char *snapshot, GError **error);
 bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
+/** zfs_check_send: before every `zfs send`. Errors: as storage_check_send() */
+[[nodiscard]] bool zfs_check_send(const QSection *section, const char *name, GError **error);
 bool zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,
               int fd, GError **error);
 bool zfs_changes(const QSection *section, const char *name, const char *base, const char *snapshot,

@@ -87,6 +87,22 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
     return chain != NULL;
 }
 
+/* An encrypted volume may have been sent before, and its last point would keep old blocks forever.
+ */
+static void
+leave_streams(Run *run, const char *volid)
+{
+    g_autoptr(GError) fault = NULL;
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
+
+    if (storage_check_send(run->set, volid, &fault) || fault->code != Q_ERROR_UNSUPPORTED) {
+        return;
+    }
+    run_sayf(run, "'%s' is copied as blocks: %s", volid, fault->message);
+    g_ptr_array_add(volumes, (char *)volid);
+    points_forget(run->set, volumes, run->job->id);
+}
+
 static bool
 go_without(Run *run, const char *volid, const char *why, GError **error)
 {
@@ -94,6 +110,7 @@ go_without(Run *run, const char *volid, const char *why, GError **error)
         points_warn_if_any(run->file->config, volid, run_say, run);
     }
     if (!storage_streams(run->set, volid, NULL)) {
+        leave_streams(run, volid);
         return true;
     }
     if (!run_migrates(run)) {
