@@ -129,7 +129,7 @@ import_check_target(CfsClient *cfs, GError **error)
     if (tree == NULL) {
         return false;
     }
-    if (guest_import_state_holds(state)) {
+    if (guest_import_state_holds(state) && strcmp(state, IMPORT_ADOPTED) != 0) {
         return q_set_error(error, Q_ERROR_EXISTS,
                            "an earlier import %s; undo it first with 'pvecm import --abort'",
                            strcmp(state, IMPORT_HELD) == 0 ? "is not confirmed"
@@ -542,7 +542,7 @@ import_confirm(Ops *ops, bool force, GError **error)
     if (state == NULL) {
         return false;
     }
-    if (strcmp(state, IMPORT_HELD) != 0) {
+    if (strcmp(state, IMPORT_HELD) != 0 && strcmp(state, IMPORT_ADOPTED) != 0) {
         return q_set_error(
             error, Q_ERROR_INVALID,
             "the import is incomplete; run 'pvecm import --abort', and import again");
@@ -572,6 +572,10 @@ import_abort(Ops *ops, GError **error)
 
     if (runs == NULL) {
         return false;
+    }
+    if (strcmp(state, IMPORT_ADOPTED) == 0) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "cannot undo the adoption of a database: nothing was here before it");
     }
     if (runs->len > 0) {
         const CfsRun *run = runs->pdata[0];

@@ -96,7 +96,7 @@ caught_up node2 node3
 ok "an interrupted fsync that is retried succeeds only if the data is stored ($outcome)"
 lab power off node3
 caught_up node1
-on node1 sh -c 'echo yes > /etc/pve/newer'
+on node1 sh -c 'echo yes > /etc/pve/newer && echo "memory: 32" > /etc/pve/qemu-server/990.conf'
 same "$(write_interrupted lost lose_majority)" "failed failed failed " "after a failed fsync, no later call on the file succeeds"
 
 # --- adoption -----------------------------------------------------------------------------------
@@ -119,3 +119,4 @@ same "$(on node3 cat /etc/pve/newer)" yes "from the newer database"
 on node3 sh -c 'echo one > /etc/pve/note'
 caught_up node1 node2
 same "$(on node1 cat /etc/pve/note) $(on node2 cat /etc/pve/note)" "one one" "it is one cluster"
+same "$(on node1 cat /etc/pve/priv/import/state)" adopted "which holds back the VMs that only the newer database has"

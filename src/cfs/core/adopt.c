@@ -49,7 +49,7 @@ first_config(GBytes *corosync_conf, const GArray *voters)
 }
 
 bool
-adopt_database(Replica *r)
+adopt_database(Replica *r, uint64_t version)
 {
     const TreeEntry *conf = tree_lookup(r->accepted->tree, "corosync.conf");
     g_autoptr(GArray) voters = g_array_new(FALSE, TRUE, sizeof(ConfigVoter));
@@ -62,12 +62,11 @@ adopt_database(Replica *r)
         return false;
     g_autoptr(Config) config = first_config(conf->data, voters);
     g_autoptr(GBytes) value = config_encode(config);
-    TreeFigures figures = tree_figures(r->accepted->tree);
 
     if (own_voter(r, config) != NULL)
         r->database = adopted_database(config->cluster, r->node_id);
     records_set(r->accepted->records, "config", value);
-    r->accepted->sequence = figures.version;
+    r->accepted->sequence = version;
     r->accepted->history = state_digest(r->accepted);
     r->whole = r->keep_aside = true; /* another node's tree may replace this one */
     return true;

@@ -145,7 +145,9 @@ disk_load(Replica *r, const ReplicaSetup *setup, GError **error)
     if (tip == NULL) {
         r->database = q_random_id(&r->random);
         r->tip_dirty = true;
-        if (!setup->join && !adopt_database(r))
+        if (!adopt_hold_vms(r, error))
+            return false;
+        if (!setup->join && !adopt_database(r, setup->version))
             found_cluster(r);
     }
     r->config = config_of(r->accepted->records);

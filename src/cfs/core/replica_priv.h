@@ -577,7 +577,9 @@ void voters_idle(Replica *r);
 const GArray *voters_wanted(Replica *r); /* ConfigVoter, as the visible corosync.conf names them */
 
 /* adopt.c */
-bool adopt_database(Replica *r); /* one without a tip; false: it may found a cluster alone */
+/* For a database without a tip, whose tree had @version. false: it may found a cluster alone */
+bool adopt_database(Replica *r, uint64_t version);
+[[nodiscard]] bool adopt_hold_vms(Replica *r, GError **error); /* adopt_hold.c; before that */
 uint64_t adopt_cluster_of(const Replica *r); /* what a database without a configuration is for */
 bool adopt_take_vote(Replica *r);            /* true: this empty database has a voter's id now */
 char *adopt_waits_for(const Replica *r);     /* (transfer full) (nullable): why no epoch forms */

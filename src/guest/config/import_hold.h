@@ -1,4 +1,5 @@
 #pragma once
+#include "base/import_state.h"
 #include "cfs/client/client.h"
 
 /*
@@ -7,14 +8,8 @@
  * replication or backup jobs.
  */
 
-#define IMPORT_DIR "priv/import"
-/* One line: IMPORT_COPYING, IMPORT_HELD, or IMPORT_CONFIRMED and a unique ID. */
-#define IMPORT_STATE_FILE IMPORT_DIR "/state"
 #define IMPORT_JOURNAL_FILE IMPORT_DIR "/journal" /* see import/apply.c */
 #define IMPORT_ARCHIVE_TIME "\nt " /* in the journal, before the time of its archive */
-#define IMPORT_COPYING "copying"
-#define IMPORT_HELD "held"
-#define IMPORT_CONFIRMED "confirmed"
 
 #define IMPORT_HOLD_TEXT                                                                           \
     "the import is not confirmed; when no imported VM runs on the old cluster any more, run "      \
