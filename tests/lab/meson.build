@@ -84,7 +84,7 @@ more_lab_tests = [
   'rolling-update-guards', 'update-package', 'report', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
   'cluster-shutdown-order', 'cluster-shutdown-overlap',
-  'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replica-verification-weekly', 'replication-encrypted', 'adoption', 'replica-repair', 'replication-btrfs', 'corosync-spin', 'rolling-update',
+  'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'diverged-room', 'replica-verification-weekly', 'replication-encrypted', 'adoption', 'replica-repair', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'diverged-space', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'copy-choice', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]
