@@ -381,6 +381,11 @@ lvm_free(const QSection *section, const char *name, GError **error)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                            q_section_id(section), name);
     }
+    /* The volume's chunks go to the other volumes next. A full pool must still be emptied. */
+    g_autoptr(GError) cause = NULL;
+    if (is_thin(section) && !make_pool_zero(section, &cause)) {
+        q_warn("%s; deleting '%s' nevertheless", cause->message, name);
+    }
     for (guint i = 0; i < names->len; i++) {
         g_autofree char *volume = lv(section, names->pdata[i]);
 
