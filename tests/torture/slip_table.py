@@ -29,7 +29,7 @@ SLIPS = {slip.function.__name__: slip for slip in (
     Slip(wrong_shared_flag, ("forgotten_with_job", "forgotten_with_migration", "set_with_ha", "set_with_migration")),
     Slip(reused_id, REUSES),
     Slip(damaged_repository, DAMAGES,
-         known_faults=("lost_pack", "empty_pack", "unverified_pack", "unverified_index", "reported_index")),
+         known_faults=("lost_pack", "empty_pack", "empty_index", "unverified_pack", "unverified_index", "reported_index")),
     Slip(printed_command, FINDINGS, known_faults=("no_backup_job",)),
     Slip(avoid_rule, ("other_node", "not_strict", "own_node")),
     Slip(renumbered_lun, ("start", "failover")),
