@@ -12,7 +12,7 @@ from storage_slips import REUSES, WITHOUT_MOUNT, attached_twice, renumbered_lun,
 class Slip:
     function: Callable
     variants: Collection[str]
-    known_faults: Collection[str] = ()  # variants that the product fails, so that they run only when named
+    known_faults: Collection[str] = ()  # variants that the product does not handle yet; they run only when named
     shares_vm: bool = False  # with the next such slip of its round
 
     @property
