@@ -187,7 +187,9 @@ function StorageSummary({ node, storage }: { node: string; storage: string }) {
             danger: medium !== 'unproven',
             text: lacksMount
                 ? t('The expected file system is not mounted. New disks and backups will go to the plain directory.')
-                : t('The storage will use what is at its path now. Volumes on the earlier medium will count as missing.'),
+                : t(
+                      'The storage will use what is at its path now. Volumes on the earlier medium will count as missing.',
+                  ),
             run: async () => {
                 await call('POST /nodes/{node}/storage/{storage}/adopt', { node, storage, force: lacksMount });
                 data.reload();
