@@ -9,6 +9,8 @@
 #include "cluster/corosync_file.h"
 #include "cluster/maps.h"
 #include "guest/config/file.h"
+#include "guest/config/unlisted.h"
+#include "guest/core/line_faults.h"
 #include "history/core/diff.h"
 #include "history/core/files.h"
 #include "history/lookup.h"
@@ -297,11 +299,42 @@ check_corosync(FileCheck *check)
 }
 
 static void
+check_disks_of_run(const FileCheck *check, const CfsRun *run, const char *path)
+{
+    const char *text = config_tree_get(check->tree, path);
+    g_autofree char *start_id = NULL;
+    g_autoptr(GPtrArray) claims = guest_unlisted_claims(check->cfs, run->vmid, text, &start_id);
+
+    if (claims == NULL || claims->len == 0 || g_strcmp0(start_id, run->start_id) != 0) {
+        return;
+    }
+    /* A command may have attached the disk since the files were read. */
+    g_autofree char *now = cfs_read(check->cfs, path, NULL, NULL, NULL);
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    if (g_strcmp0(now, text) != 0 || guest_config_fault(config) != NULL) {
+        return;
+    }
+    const VolumeClaim *claim = claims->pdata[0];
+    g_autofree char *remedy = g_strdup_printf(
+        "Revert the edit of that line, which this command lists: pvecm history qemu-server/%u.conf",
+        run->vmid);
+    JsonObject *row = finding_add(check->doctor, FAULT, "vm-disk-unlisted", remedy,
+                                  "VM %u is not backed up, and cannot restart with all its disks: "
+                                  "it runs with a disk %s that its configuration lacks",
+                                  run->vmid, claim->key);
+    json_object_set_int_member(row, "vmid", run->vmid);
+}
+
+static void
 check_run(const FileCheck *check, const CfsRun *run)
 {
     g_autofree char *path = guest_file_path(run->node, run->vmid);
 
-    if (run->is_void || config_tree_get(check->tree, path) != NULL) {
+    if (run->is_void) {
+        return;
+    }
+    if (config_tree_get(check->tree, path) != NULL) {
+        check_disks_of_run(check, run, path);
         return;
     }
     g_autofree char *owner = guest_find_node(check->cfs, run->vmid, NULL);

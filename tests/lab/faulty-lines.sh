@@ -1,6 +1,6 @@
 #!/bin/bash
 # D3: a VM's file with a faulty or missing line of a disk deletes nothing, and yields no copy and no start without that disk.
-# With `failover`, the VM's node also loses power meanwhile.
+# With the argument `failover`, the VM's node loses power meanwhile.
 # shellcheck source=tests/lab/replication-sync-lib.sh
 . "$(dirname "$0")/replication-sync-lib.sh"
 mode=${2:-short}
@@ -27,29 +27,36 @@ ok "so do a clone, a migration and the disk's deletion"
 on node1 qm set 100 --description edited > /dev/null 2>&1 && on node1 grep -q '^virtio1 local' /etc/pve/$file; ok "a change of the VM keeps the line"
 has_finding node1 $file; ok "the doctor reports it"
 
+edit node1 $file 's/^virtio1 local:100/virtio1: local:10/'
+is "$(refused vzdump 100 --dumpdir /run/dump)" "*runs with a disk virtio1*" "a mistyped volume is noticed"
+
 edit node1 $file '/^virtio1/d'
+on node1 pvecm doctor --output-format json | holds 'any(.findings[]; .check == "vm-disk-unlisted")'; ok "the doctor reports a deleted line"
 is "$(refused vzdump 100 --dumpdir /run/dump)" "*virtio1*" "without the whole line, a backup fails because QEMU has the disk"
 during 2 in_sync node1 && write 77 && replica_has 77; ok "the replica still gets each write"
 same "$(sync_session node1)" "$session" "in the same session"
-edit node1 $file "\$a #$line"
 
 if [ "$mode" = failover ]; then
     on node1 ha-manager add 100 > /dev/null 2>&1 && within 60 ha_has_started node1 100 && within 60 ha_sees_sync node3 &&
         write 78 && lab power off node1 && within 120 on node2 test -e /etc/pve/$file
     ok "after a power cut, HA assigns the VM to the node of its replica" || exit
-    soon 60 "*commented out*" "and explains why it does not start" on node2 ha-manager explain 100
+    soon 60 "*virtio1*" "and explains why it does not start" on node2 ha-manager explain 100
     same "$(guest_processes 100)" "" "it does not run without its disk"
-    edit node2 $file 's/^#virtio1/virtio1/' && within 90 guest_runs_on 100 node2 && replica_has 78
+    edit node2 $file "\$a $line" && within 90 guest_runs_on 100 node2 && replica_has 78
     ok "with the line corrected, it starts by itself, with its last write"
     exit
 fi
 
-on node1 qm stop 100 && refused qm start 100 > /dev/null && refused qm destroy 100 --purge 1 > /dev/null && refused qm template 100 > /dev/null
+edit node1 $file "\$a #$line" && on node1 qm stop 100 &&
+    refused qm start 100 > /dev/null && refused qm destroy 100 --purge 1 > /dev/null && refused qm template 100 > /dev/null
 ok "with the line commented out, the VM is neither started, destroyed nor made a template"
 on node1 pvesr update 100-0 --sync 0 --schedule yearly > /dev/null && refused pvesr run 100-0 > /dev/null && replica_has 77
 ok "a scheduled job fails, and keeps the replica"
-# UNLISTED
-edit node1 $file 's/^#virtio1/virtio1/; $a memroy 64' && on node1 qm start 100 > /dev/null 2>&1 &&
+edit node1 $file '/^#virtio1/d'
+is "$(refused qm start 100)" "*qm disk rescan --vmid 100*" "without the line, it does not start, because its last run had the disk"
+refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "nor is it replicated or backed up"
+on node1 qm disk rescan --vmid 100 > /dev/null && on node1 vzdump 100 --dumpdir /run/dump > /dev/null; ok "the advised command ends that"
+edit node1 $file 's/^unused0/virtio1/; $a memroy 64' && on node1 qm start 100 > /dev/null 2>&1 &&
     on node1 pvesr update 100-0 --sync 1 > /dev/null && within 60 in_sync node1
 ok "with the line corrected, it starts, although another line is faulty"
 

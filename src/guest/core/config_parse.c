@@ -357,7 +357,7 @@ is_commented_disk(const char *line)
     const GuestKey *row = key != NULL ? guest_key_find(key, NULL) : NULL;
     size_t length = row != NULL ? strcspn(value, ", \t") : 0;
 
-    return guest_key_has_volume(row) && row->properties != guest_unused_rows
+    return row != NULL && guest_key_has_volume(row) && row->properties != guest_unused_rows
            && strcspn(value, ":/") + 1 < length
            && !q_matches(".*,(media=cdrom|backup=(0|no|off|false))\\b.*", value);
 }

@@ -1,7 +1,12 @@
 #include <string.h>
+#include "guest/config/unlisted.h"
+#include "guest/core/volumes.h"
 #include "guest/fault/table.h"
 #include "guest/core/line_faults.h"
+#include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
+#include "storage/identity.h"
+#include "storage/volume.h"
 #include "sys/wait.h"
 
 /* D3: a disk whose line was deleted, or cut off with the end of the file, is still the VM's. */
@@ -59,6 +64,18 @@ first_unlisted(const GuestConfig *config, const GPtrArray *keys)
     return nullptr;
 }
 
+static DiskVerdict
+report_running(const GuestCall *call, const char *key, DiskFault *fault)
+{
+    fault->drive = g_strdup(key);
+    fault->text = g_strdup_printf("it runs with a disk %s that its configuration lacks. Revert the "
+                                  "edit of that line, which this command lists: "
+                                  "pvecm history qemu-server/%u.conf",
+                                  key, call->vmid);
+    fault->blocks &= ~(DISK_USE_PREPARATION | DISK_USE_START);
+    return DISK_FAULTY;
+}
+
 /* The file is read after QEMU's list, because a hot-plug changes it last. */
 static DiskVerdict
 compare_with_qemu(const DiskProbe *probe, DiskFault *fault)
@@ -79,16 +96,88 @@ compare_with_qemu(const DiskProbe *probe, DiskFault *fault)
         }
         if (guest_get(guest_config_pending(file->config), key) == nullptr
             || !q_wait_pause(&wait, nullptr)) {
-            fault->drive = g_strdup(key);
-            fault->text = g_strdup_printf(
-                "it runs with the disk %s, which its configuration lacks. Revert the change that "
-                "removed that line, which this command lists: pvecm history qemu-server/%u.conf",
-                key, call->vmid);
-            fault->blocks &= ~(DISK_USE_PREPARATION | DISK_USE_START);
-            return DISK_FAULTY;
+            return report_running(call, key, fault);
         }
     }
     return DISK_UNKNOWN;
+}
+
+static bool
+exists(StorageSet *set, const char *volume)
+{
+    if (volume[0] == '/') {
+        return g_file_test(volume, G_FILE_TEST_EXISTS);
+    }
+    g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, nullptr);
+    return found != nullptr;
+}
+
+/* Finds what QEMU's list of devices does not show: a mistyped volume, or a lost EFI or TPM disk. */
+static DiskVerdict
+compare_with_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
+{
+    StorageSet *set = disk_probe_storages(probe);
+
+    if (set == nullptr) {
+        return DISK_UNKNOWN;
+    }
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
+    for (guint i = 0; i < claims->len; i++) {
+        const VolumeClaim *claim = claims->pdata[i];
+        g_autofree char *listed =
+            guest_volume_of(guest_config_main(probe->file->config), claim->key);
+
+        if (listed != nullptr ? !volume_identity_overlaps(volume_resolve(resolver, listed),
+                                                          volume_resolve(resolver, claim->volume))
+                              : q_is_word_of("efidisk0 tpmstate0", claim->key)) {
+            report_running(probe->call, claim->key, fault);
+            if (listed != nullptr && exists(set, listed)) {
+                g_free(fault->text);
+                fault->text = g_strdup_printf(
+                    "it runs with '%s' as %s, and its configuration has '%s'. Revert the edit of "
+                    "that line, or apply it: qm reboot %u",
+                    claim->volume, claim->key, listed, probe->call->vmid);
+            }
+            return DISK_FAULTY;
+        }
+    }
+    return DISK_SOUND;
+}
+
+/* A line with another volume that exists is the user's choice. */
+static DiskVerdict
+compare_with_last_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
+{
+    StorageSet *set = disk_probe_storages(probe);
+    uint32_t vmid = probe->call->vmid;
+
+    for (guint i = 0; set != nullptr && i < claims->len; i++) {
+        const VolumeClaim *claim = claims->pdata[i];
+        g_autofree char *listed =
+            guest_volume_of(guest_config_main(probe->file->config), claim->key);
+
+        if (claim->volume[0] == '/' || claim_owner_of(claim->volume) != vmid
+            || (listed != nullptr && exists(set, listed)) || !exists(set, claim->volume)) {
+            continue;
+        }
+        fault->drive = g_strdup(claim->key);
+        fault->text = g_strdup_printf(
+            "its configuration lacks the disk %s of its last run, '%s'. Restore that line, or keep "
+            "the disk as unused: qm disk rescan --vmid %u",
+            claim->key, claim->volume, vmid);
+        return DISK_FAULTY;
+    }
+    return set != nullptr ? DISK_SOUND : DISK_UNKNOWN;
+}
+
+static bool
+is_current_run(uint32_t vmid, const char *run)
+{
+    GuestProcess process;
+    g_autofree char *current =
+        guest_process(vmid, &process) ? guest_process_start_id(process.pid) : nullptr;
+
+    return current != nullptr && g_strcmp0(current, run) == 0;
 }
 
 DiskVerdict
@@ -103,5 +192,18 @@ unlisted_disk_detect(DiskProbe *probe, DiskFault *fault)
         && guest_config_fault(file->config)->is_attached) {
         return DISK_SOUND; /* the row before this one names the line */
     }
-    return probe->is_running ? compare_with_qemu(probe, fault) : DISK_SOUND;
+    g_autofree char *run = nullptr;
+    g_autoptr(GPtrArray) claims =
+        guest_unlisted_claims(probe->call->cfs, file->vmid, file->text, &run);
+    if (claims == nullptr) {
+        return DISK_UNKNOWN;
+    }
+    if (!probe->is_running) {
+        return claims->len > 0 ? compare_with_last_run(probe, claims, fault) : DISK_SOUND;
+    }
+    if (claims->len > 0 && is_current_run(file->vmid, run)
+        && compare_with_run(probe, claims, fault) == DISK_FAULTY) {
+        return DISK_FAULTY;
+    }
+    return compare_with_qemu(probe, fault);
 }
