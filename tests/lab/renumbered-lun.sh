@@ -47,7 +47,7 @@ tgt -m target -o bind -t 1 -I ALL && n qm stop 101 && n qm destroy 101 > /dev/nu
 create() { n qm create "$1" --memory 32 "${guest_idle[@]}" --virtio0 direct:lun2 > /dev/null; }
 starts() { n qm start "$1" > /dev/null && n qm stop "$1"; }
 refused="*is another disk now*exit [!0]*"
-create 101 && unmap 2 && map 2 dddd
+within 60 create 101 && unmap 2 && map 2 dddd # the storage may still count as lost
 is "$(run qm start 101)" "$refused" "a stopped VM does not start on another disk"
 is "$(run qm clone 101 102 --full --storage local)" "$refused" "nor is that disk cloned"
 soon 10 "*VM 101 cannot start*qm disk accept 101 virtio0 3*" "the doctor prints the command that accepts it" run pvecm doctor
