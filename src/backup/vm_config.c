@@ -51,8 +51,9 @@ volume_of(const GuestSection *section, const char *key)
         || strcmp(q_property_get(drive, "media", "disk"), "cdrom") == 0) {
         return NULL;
     }
+    const char *bios = guest_get(section, "bios");
     bool unused_efi = strcmp(key, "efidisk0") == 0 && !guest_is_arm(section)
-                      && g_strcmp0(guest_get(section, "bios"), "ovmf") != 0;
+                      && (bios == NULL || strcmp(bios, "seabios") == 0);
     BackupVolume *volume = g_new0(BackupVolume, 1);
     volume->key = g_strdup(key);
     volume->volume = g_strdup(file);
@@ -80,6 +81,20 @@ backup_volumes(const GuestSection *section)
     return volumes;
 }
 
+/* A restore refuses the values that `qm set` would, although a start tolerates some of them. */
+static bool
+is_restorable(const GuestSection *section, const char *name)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+    const char *value = guest_get(section, name);
+
+    if (value == NULL || key == NULL || q_is_word_of("meta vmgenid description cipassword", name)) {
+        return value != NULL;
+    }
+    g_autofree char *checked = guest_key_check(key, value, Q_PROPERTY_STRICT, NULL);
+    return checked != NULL;
+}
+
 bool
 backup_check_drives(const char *text, const GuestSection *section, GError **error)
 {
@@ -88,7 +103,7 @@ backup_check_drives(const char *text, const GuestSection *section, GError **erro
     for (char **line = lines; *line != NULL && g_strchug(*line)[0] != '['; line++) {
         g_autofree char *key = line_key(*line);
 
-        if (key != NULL && backup_key_is_drive(key) && guest_get(section, key) == NULL) {
+        if (key != NULL && backup_key_is_drive(key) && !is_restorable(section, key)) {
             return q_set_error(error, Q_ERROR_INVALID,
                                "cannot parse drive %s in the configuration: correct or remove it",
                                key);
@@ -121,9 +136,12 @@ backup_config_text(const GuestSection *section, GPtrArray *volumes)
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
 
     for (guint i = 0; i < keys->len; i++) {
+        /* Under an unknown key, a restore warns of the value and keeps it as a comment. */
+        g_autofree char *key = g_strconcat(is_restorable(section, keys->pdata[i]) ? "" : "invalid-",
+                                           keys->pdata[i], NULL);
+
         if (!is_transient(keys->pdata[i])) {
-            guest_set(guest_config_main(config), keys->pdata[i],
-                      guest_get(section, keys->pdata[i]));
+            guest_set(guest_config_main(config), key, guest_get(section, keys->pdata[i]));
         }
     }
     g_autofree char *main = guest_config_text(config);

@@ -275,7 +275,9 @@ static void
 suspect_value(GuestConfig *config, const GuestSection *section, const GuestKey *row,
               const char *line, const char *value, int number)
 {
-    if (row == NULL && (strpbrk(value, ":/") != NULL || g_ascii_tolower(*line) == 'p')) {
+    if (row == NULL
+        && (strpbrk(value, ":/") != NULL || g_ascii_tolower(*line) == 'p'
+            || strcmp(value, "ovmf") == 0)) {
         guest_suspect_line(config, section, line, number, NOT_UNDERSTOOD);
     } else if (row != NULL && strstr(value, ": ") != NULL && strcmp(row->name, "args") != 0) {
         g_autofree char *volume = guest_line_volume(strstr(value, ": "));

@@ -43,7 +43,7 @@ meant_family(const char *line)
 {
     g_autofree char *word = g_strndup(line, strspn(line, G_CSET_a_2_z G_CSET_A_2_Z));
 
-    return q_nearest_word(DISK_KEYS " " SPARE_KEYS " protection " SIMILAR_KEYS, word);
+    return q_nearest_word(DISK_KEYS " " SPARE_KEYS " protection bios " SIMILAR_KEYS, word);
 }
 
 static bool
@@ -84,10 +84,12 @@ guest_suspect_line(GuestConfig *config, const GuestSection *section, const char 
     if (section->kind == SECTION_MAIN && g_strcmp0(family, "protection") == 0) {
         guest_note_fault(config, (GuestLineFault){ number, false, "may be its protection" });
     }
+    bool is_firmware = is_own && g_strcmp0(family, "bios") == 0;
     if (section->kind == SECTION_SPECIAL || strstr(text, "media=cdrom") != nullptr
-        || !(is_disk || is_spare || volume != nullptr || names_image(text))) {
+        || !(is_disk || is_spare || is_firmware || volume != nullptr || names_image(text))) {
         return;
     }
+    cause = is_firmware ? "may select the firmware of its EFI disk, and is not understood" : cause;
     GuestSuspect suspect = { { number, is_own && !is_spare, cause },
                              g_strdup(line),
                              g_steal_pointer(&volume) };
@@ -128,7 +130,11 @@ is_superseded(const GuestSuspect *suspect, const GuestSection *section, GHashTab
 {
     const char *key =
         suspect->volume != nullptr ? g_hash_table_lookup(named, suspect->volume) : nullptr;
+    g_autofree char *family = meant_family(suspect->text);
 
+    if (g_strcmp0(family, "bios") == 0 && suspect->volume == nullptr) {
+        return guest_get(section, "bios") != nullptr || guest_get(section, "efidisk0") == nullptr;
+    }
     if (suspect->text[0] != '#') {
         return key != nullptr && (!suspect->fault.is_attached || !g_str_has_prefix(key, "unused"));
     }

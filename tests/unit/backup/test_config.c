@@ -82,6 +82,18 @@ test_stored_text(void)
                     "#qmdump#map:sata0:drive-sata0::raw:\n#qmdump#map:scsi0:drive-scsi0:st:raw:\n");
     g_assert_true(backup_check_drives(text, guest_config_main(config), NULL));
     g_assert_false(backup_check_drives("virtio0: x,y=z\n", guest_config_main(config), NULL));
+
+    /* A mistyped value yields a backup that can be restored, or none. */
+    g_autoptr(GuestConfig) mistyped =
+        guest_config_parse("vga: non\nefidisk0: s:vm-1-disk-2\nbios: ovf\n");
+    g_autoptr(GPtrArray) efi = backup_volumes(guest_config_main(mistyped));
+    g_autofree char *with_invalid = backup_config_text(guest_config_main(mistyped), efi);
+    g_assert_cmpstr(with_invalid, ==,
+                    "efidisk0: s:vm-1-disk-2\ninvalid-bios: ovf\ninvalid-vga: non\n"
+                    "#qmdump#map:efidisk0:drive-efidisk0:s:raw:\n");
+    static const char drive[] = "scsi0: st:vm-1-disk-0,cache=nne\n";
+    g_autoptr(GuestConfig) with_drive = guest_config_parse(drive);
+    g_assert_false(backup_check_drives(drive, guest_config_main(with_drive), NULL));
 }
 
 static void
