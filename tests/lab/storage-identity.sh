@@ -38,6 +38,9 @@ eject node1 data
 quietly node1 pvesm add dir forgot --path /mnt/shared/forgot --content images && create node1 101 forgot
 soon 30 "storage-is-shared *" "a share without the option is found" findings forgot
 is "$(run node1 pvesr create-local-job 101-0 node2)" "*pvesm set forgot --shared 1*exit [!0]*" "a replication job is refused"
+quietly node1 qm start 101
+is "$(run node1 qm migrate 101 node2 --online --with-local-disks)" "*pvesm set forgot --shared 1*exit [!0]*" "so is a live copy of the disk onto itself"
+quietly node1 qm stop 101
 caught_up node2
 is "$(run node2 pvesm free forgot:101/vm-101-disk-0.raw)" "*VM 101*exit [!0]*" "the other node does not delete the disk"
 quietly node1 pvesm set forgot --shared 1 && quietly node1 qm migrate 101 node2; ok "the advised command works"

@@ -8,6 +8,7 @@
 #include "guest/migrate/migrate.h"
 #include "storage/core/type.h"
 #include "storage/disk_fault_record.h"
+#include "storage/medium.h"
 #include "storage/volume.h"
 
 /* The checks of needs/needs.h for a real migration: the source runs those that follow from
@@ -64,6 +65,32 @@ add_disk_faults(GPtrArray *reasons, uint32_t vmid, DiskUse use)
     }
 }
 
+/* Without the option `shared`, the migration would copy such a disk onto itself. */
+static void
+add_unflagged_share(GPtrArray *reasons, StorageSet *set, const GuestFile *file, const char *target,
+                    const char *targetstorage)
+{
+    g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, file->vmid);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        const char *volume = volumes->pdata[i];
+        g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+        g_autofree char *there = guest_storage_there(targetstorage, id);
+        const Storage *storage = storage_get(set, id, nullptr);
+
+        if (storage != nullptr && !storage_is_shared(storage) && strcmp(id, there) == 0
+            && !guest_volume_is_cloudinit(volume)
+            && storage_is_same_on(set, id, storage_set_node(set), target)) {
+            g_ptr_array_add(reasons,
+                            g_strdup_printf("storage '%s' is the same directory on both nodes, so "
+                                            "nothing needs to be copied: mark it with 'pvesm set "
+                                            "%s --shared 1'",
+                                            id, id));
+            return;
+        }
+    }
+}
+
 GPtrArray *
 guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file, const char *target,
                         GuestMigrationOptions options)
@@ -80,6 +107,7 @@ guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file, 
     options.source = here;
     g_autoptr(GPtrArray) obstacles = guest_needs_check_migration(needs, there, &options);
     add_blockers(reasons, obstacles);
+    add_unflagged_share(reasons, set, file, target, options.targetstorage);
     add_disk_faults(reasons, file->vmid,
                     options.running ? DISK_USE_MIGRATION : DISK_USE_OFFLINE_MIGRATION);
     g_autoptr(GHashTable) mapped =
