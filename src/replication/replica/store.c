@@ -597,10 +597,14 @@ is_on_shared(StorageSet *set, const char *volid)
 static bool
 is_guests_own(const Replica *replica, const char *volid, StorageSet *set, CfsClient *cfs)
 {
+    const char *here = storage_set_node(set);
+    bool is_flagged = is_on_shared(set, volid);
+
+    if (is_flagged ? !replica_is_of_move(replica) : !storage_is_same_on(set, volid, here, NULL)) {
+        return is_flagged;
+    }
     g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
-    bool is_shared =
-        is_on_shared(set, volid)
-        || (node != NULL && storage_is_same_on(set, volid, node, cfs_client_node(cfs)));
+    bool is_shared = is_flagged || (node != NULL && storage_is_same_on(set, volid, node, here));
 
     if (!is_shared || !replica_is_of_move(replica)) {
         return is_shared;
