@@ -56,6 +56,10 @@ edit node1 $file '/^#virtio1/d'
 is "$(refused qm start 100)" "*qm disk rescan --vmid 100*" "without the line, it does not start, because its last run had the disk"
 refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "nor is it replicated or backed up"
 on node1 qm disk rescan --vmid 100 > /dev/null && on node1 vzdump 100 --dumpdir /run/dump > /dev/null; ok "the advised command ends that"
+on node1 qm set 100 --virtio2 local:0.01,format=raw > /dev/null && within 60 on node1 pvesr run 100-0 && edit node1 $file '/^virtio2/d' &&
+    refused pvesr run 100-0 > /dev/null && on node2 test -e "${replica/disk-1/disk-2}"
+ok "a disk that no run has had keeps its replica too"
+on node1 pvesm free local:100/vm-100-disk-2.raw > /dev/null
 edit node1 $file 's/^unused0/virtio1/; $a memroy 64' && on node1 qm start 100 > /dev/null 2>&1 &&
     on node1 pvesr update 100-0 --sync 1 > /dev/null && within 60 in_sync node1
 ok "with the line corrected, it starts, although another line is faulty"

@@ -18,6 +18,7 @@
 #include "guest/power/lifecycle.h"
 #include "replication/replica/claim.h"
 #include "replication/core/plan.h"
+#include "replication/replica/own_disks.h"
 #include "replication/replica/store.h"
 #include "replication/state/volumes.h"
 #include "storage/activation.h"
@@ -187,6 +188,31 @@ goes_as_file(const Run *run, const char *volid)
     return run->run->files != NULL && g_hash_table_contains(run->run->files, volid);
 }
 
+/* D3: a disk that still exists was not removed by a command, and its replica has to stay. */
+static bool
+check_none_dropped(const Run *run, GError **error)
+{
+    uint32_t vmid = run->job->vmid;
+    g_autoptr(Replica) record = guest_running(vmid) ? NULL : own_record_read(vmid);
+    g_autoptr(GPtrArray) named = guest_disks_owned(run->file->config, vmid);
+
+    for (guint i = 0; record != NULL && i < record->now.volumes->len; i++) {
+        const char *volid = record->now.volumes->pdata[i];
+        g_autoptr(StorageVolume) found =
+            g_ptr_array_find_with_equal_func(named, volid, g_str_equal, NULL)
+                ? NULL
+                : storage_volume_stat(run->set, volid, NULL);
+
+        if (found != NULL) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "the configuration of VM %u lacks its replicated disk '%s'. Restore "
+                               "that line, or keep the disk as unused: qm disk rescan --vmid %u",
+                               vmid, volid, vmid);
+        }
+    }
+    return true;
+}
+
 bool
 run_find_volumes(Run *run, GError **error)
 {
@@ -199,7 +225,7 @@ run_find_volumes(Run *run, GError **error)
     run->volumes = run->set != NULL ? replication_present_volumes(
                        run->set, run->file->config, run->job->vmid, run_migrates(run), error)
                                     : NULL;
-    if (run->volumes == NULL) {
+    if (run->volumes == NULL || (!run_migrates(run) && !check_none_dropped(run, error))) {
         return false;
     }
     run->paths = g_ptr_array_new_with_free_func(g_free);
