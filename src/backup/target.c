@@ -25,7 +25,10 @@ open_storage(JsonObject *request, bool activate, char **directory, GError **erro
     Storage *storage = storage_get(set, q_json_string(request, "storage", ""), error);
 
     storage_set_expect(set, q_json_string(request, "storage-media", NULL));
-    if (storage == NULL || (activate && !storage_activate(storage, error))) {
+    if (storage == NULL
+        || (activate
+            && (!storage_activate(storage, error)
+                || !storage_check_mounted(storage, "backup", error)))) {
         return NULL;
     }
     *directory = storage_section_folder(storage_section(storage), "backup");

@@ -27,10 +27,12 @@ typedef struct {
     char **directories; /* of the storage's contents, relative to @path */
     JsonObject *entry;
     char *node;
+    char *images; /* (nullable): that directory */
 
     char id[ID_LENGTH + 1];
     char *real_path, *mount;
     MediumFacts facts;
+    bool lacks_images_mount;
     int errnum; /* why the mark cannot be read, although it may exist */
 } Reading;
 
@@ -44,6 +46,7 @@ reading_free(gpointer data)
     g_strfreev(reading->directories);
     json_object_unref(reading->entry);
     g_free(reading->node);
+    g_free(reading->images);
     g_free(reading->real_path);
     g_free(reading->mount);
     g_free(reading);
@@ -81,6 +84,7 @@ reading_new(const QSection *section, JsonObject *entry, const char *node, GError
     reading->directories = content_directories(section, reading->path);
     reading->entry = json_object_ref(entry);
     reading->node = g_strdup(node);
+    reading->images = storage_section_folder(section, "images");
     reading->facts.is_shared = storage_section_is_shared(section);
     reading->facts.is_default_dir = strcmp(reading->path, DEFAULT_DIR) == 0;
     return reading;
@@ -152,6 +156,26 @@ find_mount(const char *real_path)
         }
     }
     return g_strdup("/");
+}
+
+/* Returns: (nullable): the mount point of the directory for @content, if that has its own */
+static const char *
+content_mount(JsonObject *entry, const char *node, const char *content)
+{
+    JsonObject *row = storage_media_row(entry, node);
+    JsonObject *mounts = row != nullptr ? q_json_object(row, "mounts") : nullptr;
+
+    return mounts != nullptr ? q_json_string(mounts, content, nullptr) : nullptr;
+}
+
+static bool
+lacks_mount(const char *directory, const char *expected)
+{
+    if (directory == nullptr || expected == nullptr) {
+        return false;
+    }
+    g_autofree char *real_path = resolve(directory), *mount = find_mount(real_path);
+    return strcmp(mount, expected) != 0;
 }
 
 static bool
@@ -240,11 +264,21 @@ read_medium(gpointer data)
     reading->mount = reading->is_remote ? g_strdup(reading->path) : find_mount(reading->real_path);
     facts->id = reading->id;
     facts->mount = reading->mount;
+    reading->lacks_images_mount =
+        lacks_mount(reading->images, content_mount(reading->entry, reading->node, "images"));
     if (!storage_media_is_expected(reading->entry, reading->node, facts)) {
         facts->has_volumes = has_volumes(reading->files, reading->path, reading->directories);
         facts->was_used = was_used(reading);
         facts->left_empty = is_left_empty(reading);
     }
+}
+
+static MediumVerdict
+judge(const Reading *reading)
+{
+    MediumVerdict verdict = storage_media_judge(reading->entry, reading->node, &reading->facts);
+
+    return verdict == MEDIUM_EXPECTED && reading->lacks_images_mount ? MEDIUM_UNMOUNTED : verdict;
 }
 
 /* A node that has never read the mark treats an unreadable one like a medium without a mark. */
@@ -292,8 +326,31 @@ storage_mark_judge(const QSection *section, JsonObject *entry, const char *node,
     if (!check_readable(reading, error)) {
         return false;
     }
-    *verdict = storage_media_judge(entry, node, &reading->facts);
+    *verdict = judge(reading);
     return true;
+}
+
+static bool
+refuse_unmounted(const char *id, const char *node, const char *mount, const char *path,
+                 GError **error)
+{
+    g_autofree char *adopt = medium_adopt_command(MEDIUM_UNMOUNTED, id, node);
+
+    return q_set_error(error, Q_ERROR_IO,
+                       "its file system is not mounted at '%s': mount it. Only if '%s' is meant to "
+                       "be a plain directory, run: %s",
+                       mount, path, adopt);
+}
+
+bool
+storage_mark_check_content(const QSection *section, JsonObject *entry, const char *node,
+                           const char *content, GError **error)
+{
+    const char *mount = content_mount(entry, node, content);
+    g_autofree char *directory = storage_section_folder(section, content);
+
+    return !lacks_mount(directory, mount)
+           || refuse_unmounted(q_section_id(section), node, mount, directory, error);
 }
 
 bool
@@ -305,10 +362,8 @@ storage_mark_refuse(const QSection *section, JsonObject *entry, const char *node
     g_autofree char *adopt = medium_adopt_command(verdict, id, node);
 
     if (verdict == MEDIUM_UNMOUNTED) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "its file system is not mounted at '%s': mount it. Only if '%s' is "
-                           "meant to be a plain directory, run: %s",
-                           storage_media_mount(entry, node), path, adopt);
+        return storage_mark_check_content(section, entry, node, "images", error)
+               && refuse_unmounted(id, node, storage_media_mount(entry, node), path, error);
     }
     if (verdict == MEDIUM_NOT_SHARED) {
         g_autofree char *unshare = g_strdup_printf("pvesm set %s --shared 0", id);
@@ -398,6 +453,31 @@ add_signs(JsonObject *row, const Reading *reading, MarkAction action)
     }
 }
 
+/* A recorded mount point that is missing stays expected until the storage is adopted. */
+static void
+add_content_mounts(JsonObject *row, const QSection *section, const Reading *reading,
+                   bool keeps_missing)
+{
+    g_auto(GStrv) contents = storage_section_content(section);
+    g_autoptr(JsonObject) mounts = json_object_new();
+
+    for (char **content = contents; !reading->is_remote && *content != nullptr; content++) {
+        g_autofree char *directory = storage_section_folder(section, *content);
+        g_autofree char *real_path = directory != nullptr ? resolve(directory) : nullptr;
+        g_autofree char *found = real_path != nullptr ? find_mount(real_path) : nullptr;
+        const char *mount =
+            keeps_missing ? content_mount(reading->entry, reading->node, *content) : nullptr;
+
+        mount = mount != nullptr ? mount : found;
+        if (mount != nullptr && strcmp(mount, reading->mount) != 0) {
+            json_object_set_string_member(mounts, *content, mount);
+        }
+    }
+    if (json_object_get_size(mounts) > 0) {
+        json_object_set_object_member(row, "mounts", g_steal_pointer(&mounts));
+    }
+}
+
 JsonObject *
 storage_mark_row(const QSection *section, JsonObject *entry, const char *node, MarkAction action,
                  GError **error)
@@ -408,7 +488,7 @@ storage_mark_row(const QSection *section, JsonObject *entry, const char *node, M
         return nullptr;
     }
     read_medium(reading);
-    MediumVerdict verdict = storage_media_judge(entry, node, &reading->facts);
+    MediumVerdict verdict = judge(reading);
     if (action != MARK_ADOPT && (!check_readable(reading, error) || verdict > MEDIUM_NEW)) {
         return nullptr;
     }
@@ -423,6 +503,7 @@ storage_mark_row(const QSection *section, JsonObject *entry, const char *node, M
     JsonObject *row = json_object_new();
     json_object_set_string_member(row, "path", reading->real_path);
     json_object_set_string_member(row, "mount", reading->mount);
+    add_content_mounts(row, section, reading, action != MARK_ADOPT && verdict == MEDIUM_EXPECTED);
     if (*reading->id != '\0') {
         json_object_set_string_member(row, "id", reading->id);
         json_object_set_int_member(row, "marked", reading->facts.marked_s);

@@ -14,6 +14,11 @@ bool storage_takes_mark(const QSection *section);
 bool storage_mark_refuse(const QSection *section, JsonObject *entry, const char *node,
                          MediumVerdict verdict, GError **error);
 
+/** storage_mark_check_content: fails if the directory for @content has lost its own file system. */
+[[nodiscard]] bool storage_mark_check_content(const QSection *section, JsonObject *entry,
+                                              const char *node, const char *content,
+                                              GError **error);
+
 typedef enum : unsigned char {
     MARK_READ,  /* write nothing */
     MARK_WRITE, /* mark and sign the medium, unless the verdict is against it */

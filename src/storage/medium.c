@@ -34,6 +34,25 @@ storage_check_medium(StorageSet *set, const char *id, GError **error)
 }
 
 bool
+storage_check_mounted(Storage *storage, const char *content, GError **error)
+{
+    const StorageSet *set = storage_set_of(storage);
+    const QSection *section = storage_section(storage);
+    const char *node = storage_set_node(set);
+    g_autoptr(JsonObject) entry = entry_of(set, storage_id(storage));
+    MediumVerdict verdict = MEDIUM_EXPECTED;
+
+    if (!storage_takes_mark(section)) {
+        return true;
+    }
+    bool is_missing =
+        storage_mark_judge(section, entry, node, &verdict, nullptr) && verdict == MEDIUM_UNMOUNTED;
+    return (is_missing ? storage_mark_refuse(section, entry, node, verdict, error)
+                       : storage_mark_check_content(section, entry, node, content, error))
+           || q_prefix_error(error, "storage '%s': ", storage_id(storage));
+}
+
+bool
 storage_is_same_on(StorageSet *set, const char *name, const char *node, const char *other)
 {
     g_autofree char *id = g_strndup(name, strcspn(name, ":"));

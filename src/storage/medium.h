@@ -17,6 +17,10 @@ MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's m
  * is on another medium or is an empty directory without a mark */
 [[nodiscard]] bool storage_check_medium(StorageSet *set, const char *id, GError **error);
 
+/** storage_check_mounted: fails if this node has had a file system mounted at the storage, or at
+ * its directory for @content, and does not have it now. Only "images" makes a storage inactive. */
+[[nodiscard]] bool storage_check_mounted(Storage *storage, const char *content, GError **error);
+
 /** storage_is_same_on: the marks show that two nodes have the same medium, whatever `shared` is.
  *  @name: the ID of a storage or volume. @other: (nullable): NULL for any other node */
 [[nodiscard]] bool storage_is_same_on(StorageSet *set, const char *name, const char *node,

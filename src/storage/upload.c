@@ -11,6 +11,7 @@
 #include "storage/dir_priv.h"
 #include "storage/files.h"
 #include "storage/image.h"
+#include "storage/medium.h"
 #include "storage/open.h"
 #include "storage/plugin.h"
 #include "sys/cluster_time.h"
@@ -49,7 +50,8 @@ find_target(StorageSet *set, const StorageUpload *upload, Storage **storage, cha
     g_autofree char *file = storage_file_name(upload->filename, upload->content, error);
 
     *storage = file != NULL ? storage_get(set, upload->storage, error) : NULL;
-    if (*storage == NULL || !storage_activate(*storage, error)) {
+    if (*storage == NULL || !storage_activate(*storage, error)
+        || !storage_check_mounted(*storage, upload->content, error)) {
         return NULL;
     }
     g_autofree char *folder = storage_section_folder(storage_section(*storage), upload->content);

@@ -57,6 +57,21 @@ quietly node1 pvesm alloc late 103 '' 1M; ok "a file system that is mounted over
 within 30 on node1 grep -q "^late .*\"mount\":\"$work/late\"" /etc/pve/priv/storage-media && eject node1 late
 soon 30 "0 unmounted" "from then on it is expected" state node1 late
 
+quietly node1 pvesm remove late
+is "$(run node1 pvesm add dir late --path $work/late --content images --nodes node1)" "*pvesm adopt late*exit 0" "it is removed and added again, with a warning"
+same "$(state node1 late)" "0 unmounted" "and still waits for its mount"
+
+on node1 mkdir $work/disks $work/dumps && insert node1 disks parts/images && insert node1 dumps parts/dump &&
+    quietly node1 pvesm add dir parts --path $work/parts --content images,backup --nodes node1 && create node1 108 parts && eject node1 parts/dump
+is "$(run node1 vzdump 108 --storage parts)" "*not mounted at '$work/parts/dump'*exit [!0]*" "a backup needs the mount of its own directory"
+quietly node1 pvesm alloc parts 109 '' 1M; ok "disks do not"
+eject node1 parts/images
+is "$(run node1 qm destroy 108)" "*not mounted at '$work/parts/images'*exit [!0]*" "without theirs, the storage is inactive"
+same "$(on node1 find $work/parts -mindepth 2)" "" "nothing was written beneath these mount points"
+insert node1 disks parts/images && quietly node1 pvesm adopt parts --force 1 && quietly node1 vzdump 108 --storage parts
+ok "the printed command accepts a plain directory"
+eject node1 parts/images
+
 for node in node1 node2; do on $node sh -c 'mkdir "$0" && cp /mnt/shared/.quorate-medium "$0"' $work/cloned; done
 quietly node1 pvesm add dir cloned --path $work/cloned --content images --nodes node1,node2 && create node1 104 cloned &&
     within 30 on node1 grep -q '^cloned .*"lacks"' /etc/pve/priv/storage-media && on node1 pvesr create-local-job 104-0 node2 --schedule yearly &&

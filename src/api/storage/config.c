@@ -219,28 +219,35 @@ typedef struct {
 
 typedef struct {
     const char *id;
-    JsonObject *entry; /* (nullable) */
+    JsonObject *entry;
+    const char *path; /* (nullable): of a storage that is added */
 } MediaEntry;
 
 static char *
 put_entry(const char *text, gpointer data, GError **error)
 {
     const MediaEntry *change = data;
+    g_autoptr(JsonObject) old = storage_media_entry(text, change->id);
 
-    return storage_media_with(text, change->id, change->entry);
+    storage_media_keep_mounts(change->entry, old, change->path);
+    return storage_media_with(text, change->id,
+                              json_object_get_size(change->entry) > 0 ? change->entry : NULL);
 }
 
-/* A storage that is added or removed inherits no medium from an earlier one of its name. */
+/* A storage that is added or removed inherits only mount points from an earlier one of its name. */
 static bool
 reset_media(ApiCall *call, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args,
             GError **error)
 {
     const QSection *section = storage_config_find(config, args->storage, NULL);
+    bool is_added = section != NULL && args->type != NULL;
     g_autoptr(JsonObject) entry =
-        section != NULL && args->type != NULL ? storage_mark_new_entry(section, call->node) : NULL;
+        is_added ? storage_mark_new_entry(section, call->node) : json_object_new();
+    g_autofree char *path = is_added ? storage_section_path(section) : NULL;
 
-    return storage_media_change(api_cfs(call, NULL), txn, put_entry,
-                                &(MediaEntry){ args->storage, entry }, error);
+    return storage_media_change(
+        api_cfs(call, NULL), txn, put_entry,
+        &(MediaEntry){ args->storage, entry, is_added && path == NULL ? "" : path }, error);
 }
 
 /* Reads, changes and writes on condition of the version read; again if somebody was faster. */
@@ -412,6 +419,11 @@ try_storage(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, GError **erro
         return set != NULL; /* disabled, or for other nodes, or not ours to try */
     }
     if (storage_takes_mark(storage_section(storage))) {
+        if (storage_type_is_host_directory(storage_type_of(storage_section(storage)))
+            && !storage_check_mounted(storage, "images", &refused)) {
+            api_warn(call, "the definition is kept, but inactive: %s", refused->message);
+            return true;
+        }
         return storage_adopt(storage, cfs, true, error)
                || q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
     }

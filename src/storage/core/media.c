@@ -131,6 +131,28 @@ storage_media_without_node(const char *text, const char *node, bool keeps_disks)
     return g_string_free(result, FALSE);
 }
 
+void
+storage_media_keep_mounts(JsonObject *entry, JsonObject *old, const char *path)
+{
+    g_autoptr(GPtrArray) nodes = storage_media_nodes(old);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *mount = field_of(old, nodes->pdata[i], "mount");
+        bool holds_path = path == nullptr
+                          || (g_str_has_prefix(path, mount)
+                              && (path[strlen(mount)] == '\0' || path[strlen(mount)] == '/'));
+
+        if (is_system_mount(mount) || !holds_path) {
+            continue;
+        }
+        if (q_json_object(entry, "nodes") == nullptr) {
+            json_object_set_object_member(entry, "nodes", json_object_new());
+        }
+        json_object_set_object_member(q_json_object(entry, "nodes"), nodes->pdata[i],
+                                      q_json_with_string("mount", mount));
+    }
+}
+
 /* ------------------------------------------------------------------ the verdict */
 
 typedef struct {

@@ -11,6 +11,7 @@
  *
  * "added": a command has added the storage. The others are older, imported or written by hand.
  * A node's row has no "id" if the medium cannot be written. "marked" is the mark's ctime.
+ * "mounts" has the mount point of each content type whose directory is on another file system.
  *
  * A copy of a medium has the same mark, as on hosts that were cloned from one image. So each node
  * also leaves a file with its name there ("signed"), and records whose files it "lacks".
@@ -29,6 +30,11 @@ char *storage_media_with_row(const char *text, const char *id, const char *node,
 /** storage_media_without_node: (transfer full): @text for a new host with the name @node.
  *  @keeps_disks: it replaces that node, so only the rows for the system disk are removed */
 char *storage_media_without_node(const char *text, const char *node, bool keeps_disks);
+
+/** storage_media_keep_mounts: a removed storage leaves its nodes' mount points, so that it is not
+ *  put on an empty one when it returns. Copies those of @old into @entry.
+ *  @path: (nullable): only the mount points that hold this directory */
+void storage_media_keep_mounts(JsonObject *entry, JsonObject *old, const char *path);
 
 JsonObject *storage_media_row(JsonObject *entry, const char *node); /* borrowed, or NULL */
 GPtrArray *storage_media_nodes(JsonObject *entry); /* (transfer container): sorted names */
