@@ -503,6 +503,10 @@ storage_mark_row(const QSection *section, JsonObject *entry, const char *node, M
     JsonObject *row = json_object_new();
     json_object_set_string_member(row, "path", reading->real_path);
     json_object_set_string_member(row, "mount", reading->mount);
+    if (action == MARK_ADOPT || reading->facts.is_default_dir
+        || (verdict == MEDIUM_EXPECTED && q_json_bool(before, "plain", false))) {
+        json_object_set_boolean_member(row, "plain", true);
+    }
     add_content_mounts(row, section, reading, action != MARK_ADOPT && verdict == MEDIUM_EXPECTED);
     if (*reading->id != '\0') {
         json_object_set_string_member(row, "id", reading->id);

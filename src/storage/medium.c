@@ -1,8 +1,10 @@
 #include "storage/medium.h"
 #include <string.h>
 #include "cfs/client/queries.h"
+#include "storage/core/volume_id.h"
 #include "storage/mark.h"
 #include "storage/plugin.h"
+#include "storage/volume.h"
 
 static JsonObject *
 entry_of(const StorageSet *set, const char *id)
@@ -13,8 +15,10 @@ entry_of(const StorageSet *set, const char *id)
 }
 
 bool
-storage_check_medium(StorageSet *set, const char *id, GError **error)
+storage_check_medium(StorageSet *set, const char *volid, GError **error)
 {
+    g_autoptr(VolumeId) parsed = volume_id_parse(volid, nullptr);
+    const char *id = parsed != nullptr ? volume_id_storage(parsed) : "";
     Storage *storage = storage_get(set, id, nullptr);
     g_autoptr(GError) cause = nullptr;
 
@@ -25,11 +29,18 @@ storage_check_medium(StorageSet *set, const char *id, GError **error)
         return !medium_verdict_refuses(storage_last_verdict(storage))
                || q_propagate_error(error, &cause);
     }
+    g_autoptr(JsonObject) entry = entry_of(set, id);
+    if (!storage_media_may_lack_mount(entry, storage_set_node(set))
+        || (storage_media_row(entry, storage_set_node(set)) == nullptr
+            && storage_last_verdict(storage) != MEDIUM_UNPROVEN)) {
+        return true;
+    }
+    g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, &cause);
     g_autofree char *adopt = medium_adopt_command(MEDIUM_UNPROVEN, id, storage_set_node(set));
-    return storage_last_verdict(storage) != MEDIUM_UNPROVEN
+    return !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)
            || q_set_error(error, Q_ERROR_IO,
-                          "storage '%s' is an empty directory without a mark: mount its file "
-                          "system. If it has none, run: %s",
+                          "it is missing, and storage '%s' may be an empty mount point: mount its "
+                          "file system. If it has none, run: %s",
                           id, adopt);
 }
 

@@ -13,9 +13,9 @@ const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
 MediumVerdict storage_last_verdict(const Storage *storage);
 MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's monitor */
 
-/** storage_check_medium: fails if the storage @id may not show its volumes on this node, because it
- * is on another medium or is an empty directory without a mark */
-[[nodiscard]] bool storage_check_medium(StorageSet *set, const char *id, GError **error);
+/** storage_check_medium: fails if the volume @volid may exist although this node does not see it:
+ *  its storage is on another medium, or is a directory that may be an empty mount point. */
+[[nodiscard]] bool storage_check_medium(StorageSet *set, const char *volid, GError **error);
 
 /** storage_check_mounted: fails if this node has had a file system mounted at the storage, or at
  * its directory for @content, and does not have it now. Only "images" makes a storage inactive. */

@@ -85,6 +85,9 @@ on node1 sh -c 'echo "virtio0: typed:107/vm-107-disk-0.raw" > /etc/pve/qemu-serv
 is "$(run node1 qm destroy 107)" "*pvesm adopt typed*exit [!0]*" "it does not prove that a VM's disk is missing"
 quietly node1 pvesm alloc typed 105 '' 1M
 soon 30 "1 ok" "its first volume gets it a mark" state node1 typed
+within 30 on node1 grep -q '^typed ' /etc/pve/priv/storage-media
+is "$(run node1 qm destroy 107)" "*pvesm adopt typed*exit [!0]*" "which proves nothing about that disk either"
+quietly node1 pvesm adopt typed && quietly node1 qm destroy 107; ok "the printed command does"
 on node1 sh -c 'sed "s,/typed$,/typo," /etc/pve/storage.cfg > /run/new; cp /run/new /etc/pve/storage.cfg'
 soon 30 "0 other" "a mistyped path is not used" state node1 typed
 on node1 test ! -e $work/typo; ok "or created"

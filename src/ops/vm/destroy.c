@@ -28,9 +28,7 @@ static bool
 check_media(StorageSet *set, const GPtrArray *volids, GError **error)
 {
     for (guint i = 0; i < volids->len; i++) {
-        g_autoptr(VolumeId) id = volume_id_parse(volids->pdata[i], NULL);
-
-        if (id != NULL && !storage_check_medium(set, volume_id_storage(id), error)) {
+        if (!storage_check_medium(set, volids->pdata[i], error)) {
             return q_prefix_error(error, "cannot delete '%s': ", (char *)volids->pdata[i]);
         }
     }

@@ -285,6 +285,15 @@ medium_verdict_parse(const char *name)
     return MEDIUM_EXPECTED;
 }
 
+bool
+storage_media_may_lack_mount(JsonObject *entry, const char *node)
+{
+    JsonObject *row = storage_media_row(entry, node);
+
+    return !q_json_bool(entry, "added", false) && is_system_mount(field_of(entry, node, "mount"))
+           && (row == nullptr || !q_json_bool(row, "plain", false));
+}
+
 const char *
 storage_media_mount(JsonObject *entry, const char *node)
 {

@@ -11,6 +11,7 @@
  *
  * "added": a command has added the storage. The others are older, imported or written by hand.
  * A node's row has no "id" if the medium cannot be written. "marked" is the mark's ctime.
+ * "plain": no mount is missing: the medium was adopted, or is the directory of `local`.
  * "mounts" has the mount point of each content type whose directory is on another file system.
  *
  * A copy of a medium has the same mark, as on hosts that were cloned from one image. So each node
@@ -69,6 +70,10 @@ typedef enum : unsigned char {
 [[nodiscard]] bool medium_verdict_refuses(MediumVerdict verdict);
 const char *medium_verdict_name(MediumVerdict verdict); /* "unmounted" */
 MediumVerdict medium_verdict_parse(const char *name);   /* an unknown name: MEDIUM_EXPECTED */
+
+/** storage_media_may_lack_mount: @node has only assumed that the directory needs no mount. Volumes
+ *  there do not prove it, because they may have been written while the mount was missing. */
+[[nodiscard]] bool storage_media_may_lack_mount(JsonObject *entry, const char *node);
 
 /** storage_media_mount: (nullable): the mount point that @node, or else another node, has */
 const char *storage_media_mount(JsonObject *entry, const char *node);
