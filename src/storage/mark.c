@@ -373,10 +373,11 @@ storage_mark_refuse(const QSection *section, JsonObject *entry, const char *node
                            "there. If each node has its own, run: %s",
                            path, storage_type_of(section)->always_shared ? adopt : unshare);
     }
-    return q_set_error(error, Q_ERROR_IO,
-                       "'%s' lacks the storage's mark, so it is another medium or has been erased: "
-                       "mount the right one. To use this one from now on, run: %s",
-                       path, adopt);
+    return q_set_error(
+        error, Q_ERROR_IO,
+        "'%s' lacks the storage's mark, so it is another medium, an older copy, or erased: "
+        "mount the right one. To use this one from now on, run: %s",
+        path, adopt);
 }
 
 /* ------------------------------------------------------------------ writing */

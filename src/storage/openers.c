@@ -57,7 +57,7 @@ has_attribute(const char *device, const char *name, const char *value)
 
 /* A loop device has no process. Names are compared, because a stat() of another file could hang. */
 char *
-image_find_loop_device(const char *path)
+image_find_loop_device(const char *path, Openers openers)
 {
     g_autofree char *image = realpath(path, nullptr);
     g_autoptr(GPtrArray) loops = q_dir_names(BLOCK_DEVICES_DIR, "loop*");
@@ -65,7 +65,8 @@ image_find_loop_device(const char *path)
     for (guint i = 0; image != nullptr && i < loops->len; i++) {
         const char *name = loops->pdata[i];
 
-        if (has_attribute(name, "loop/backing_file", image) && has_attribute(name, "ro", "0")) {
+        if (has_attribute(name, "loop/backing_file", image)
+            && (openers == OPENERS_ALL || has_attribute(name, "ro", "0"))) {
             return g_strdup_printf("/dev/%s", name);
         }
     }
@@ -158,7 +159,7 @@ image_find_opener(const char *path, Openers openers)
     if (process != nullptr) {
         return process;
     }
-    g_autofree char *loop = image_find_loop_device(path);
+    g_autofree char *loop = image_find_loop_device(path, openers);
     if (loop != nullptr) {
         return g_strdup_printf("the loop device %s", loop);
     }

@@ -21,8 +21,8 @@ char *image_find_opener(const char *path, Openers openers);
 /** image_is_open_for_writing: a regular file on a local file system, also by a loop device. */
 bool image_is_open_for_writing(const char *path);
 
-/** image_find_loop_device: (transfer full) (nullable): "/dev/loop0", if it can write to @path */
-char *image_find_loop_device(const char *path);
+/** image_find_loop_device: (transfer full) (nullable): "/dev/loop0", if it is backed by @path */
+char *image_find_loop_device(const char *path, Openers openers);
 
 /** image_is_mounted: a file system on the block device @path, or on a part of it. The host may hold
  *  a device without using it, as when it has activated the guest's own LVM. */

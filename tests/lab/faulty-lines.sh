@@ -52,7 +52,9 @@ edit node1 $file "\$a #$line" && on node1 qm stop 100 &&
 ok "with the line commented out, the VM is neither started, destroyed nor made a template"
 on node1 pvesr update 100-0 --sync 0 --schedule yearly > /dev/null && refused pvesr run 100-0 > /dev/null && replica_has 77
 ok "a scheduled job fails, and keeps the replica"
-edit node1 $file '/^#virtio1/d'
+edit node1 $file 's/^#\(virtio1.*\)disk-1/\1disk-0/'
+refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "so it does, like a backup, if a digit names the other disk"
+edit node1 $file '/^virtio1/d'
 is "$(refused qm start 100)" "*qm disk rescan --vmid 100*" "without the line, it does not start, because its last run had the disk"
 refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "nor is it replicated or backed up"
 on node1 qm disk rescan --vmid 100 > /dev/null && on node1 vzdump 100 --dumpdir /run/dump > /dev/null; ok "the advised command ends that"

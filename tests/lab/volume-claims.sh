@@ -105,6 +105,9 @@ on node1 sh -c 'exec 3< "$(pvesm path "$0")"; echo $$ > /run/reader.pid; exec sl
 within 20 on node1 test -s /run/reader.pid
 refused "*sleep (process*" "a VM whose disk is open is not destroyed" node1 qm destroy 102
 on node1 pkill -F /run/reader.pid
+loop=$(on node1 sh -c 'losetup --find --show --read-only "$(pvesm path "$0")"' "$moved")
+refused "*$loop*" "nor is one whose disk a loop device reads" node1 qm destroy 102
+on node1 losetup --detach "$loop"
 quiet node1 qm destroy 102 && on node1 test ! -e /etc/pve/priv/claims/102
 ok "until it is closed, and then leaves no claims"
 

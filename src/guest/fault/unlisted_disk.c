@@ -144,7 +144,29 @@ compare_with_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
     return DISK_SOUND;
 }
 
-/* A line with another volume that exists is the user's choice. */
+/* Another volume that exists is the user's choice. A mistyped digit names a disk that belongs to
+ * another VM or drive. */
+static bool
+is_replacement(const DiskProbe *probe, StorageSet *set, const char *key, const char *volume)
+{
+    const GuestSection *section = guest_config_main(probe->file->config);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    uint32_t owner = claim_owner_of(volume);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const GuestKey *kind = guest_key_find(keys->pdata[i], nullptr);
+        g_autofree char *other = kind != nullptr && guest_key_is_disk(kind)
+                                     ? guest_volume_of(section, keys->pdata[i])
+                                     : nullptr;
+
+        if (g_strcmp0(other, volume) == 0 && !g_str_equal(keys->pdata[i], key)
+            && !g_str_has_prefix(keys->pdata[i], "unused")) {
+            return false;
+        }
+    }
+    return (owner == 0 || owner == probe->call->vmid) && exists(set, volume);
+}
+
 static DiskVerdict
 compare_with_last_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
 {
@@ -157,7 +179,8 @@ compare_with_last_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *faul
             guest_volume_of(guest_config_main(probe->file->config), claim->key);
 
         if (claim->volume[0] == '/' || claim_owner_of(claim->volume) != vmid
-            || (listed != nullptr && exists(set, listed)) || !exists(set, claim->volume)) {
+            || (listed != nullptr && is_replacement(probe, set, claim->key, listed))
+            || !exists(set, claim->volume)) {
             continue;
         }
         fault->drive = g_strdup(claim->key);

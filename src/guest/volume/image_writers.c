@@ -29,7 +29,7 @@ image_check_no_writer(const char *path, const char *volid, uint32_t vmid, bool i
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "a file system on '%s' is mounted: unmount it first", volid);
     }
-    g_autofree char *loop = image_find_loop_device(path);
+    g_autofree char *loop = image_find_loop_device(path, OPENERS_WRITERS);
     if (loop != NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "the loop device %s has opened '%s' for writing: unmount it, and "

@@ -19,7 +19,6 @@
 #include "ops/vm/retained.h"
 #include "replication/state/files.h"
 #include "replication/replica/stale.h"
-#include "storage/core/volume_id.h"
 #include "storage/deletion_gate.h"
 #include "storage/medium.h"
 

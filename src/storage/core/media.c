@@ -198,9 +198,10 @@ storage_media_is_expected(JsonObject *entry, const char *node, const MediumFacts
     if (*facts->id == '\0' || strcmp(field_of(entry, node, "id"), facts->id) != 0) {
         return false;
     }
-    /* A directory that was copied to a new disk keeps its mark beneath the mount point. */
-    return !is_unmounted(field_of(entry, node, "mount"), facts->mount)
-           || q_json_int(storage_media_row(entry, node), "marked", 0) == facts->marked_s;
+    /* A directory that was copied to a new disk keeps its mark, which is older than the copy's. */
+    int64_t marked_s = q_json_int(storage_media_row(entry, node), "marked", 0);
+    return is_unmounted(field_of(entry, node, "mount"), facts->mount) ? facts->marked_s == marked_s
+                                                                      : facts->marked_s >= marked_s;
 }
 
 static MediumVerdict

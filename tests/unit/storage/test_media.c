@@ -19,6 +19,8 @@ static const struct {
     { "strays prove nothing",      ADDED(ROW("a", "1", "/mnt/d")), { "", 0, "/", .has_volumes = true }, MEDIUM_UNMOUNTED },
     { "an old copy beneath",       ADDED(ROW("a", "1", "/mnt/d")), { "1", 3, "/" }, MEDIUM_UNMOUNTED },
     { "a bind mount has ended",    ADDED(ROW("a", "1", "/mnt/d")), { "1", 7, "/" }, MEDIUM_EXPECTED },
+    { "copied to a new disk",      ADDED(ROW("a", "1", "/mnt/d")), { "1", 9, "/mnt/d" }, MEDIUM_EXPECTED },
+    { "the old disk returns",      ADDED(ROW("a", "1", "/mnt/d")), { "1", 3, "/mnt/d" }, MEDIUM_OTHER },
     { "a swapped disk",            ADDED(ROW("a", "1", "/mnt/d")), { "2", 7, "/mnt/d" }, MEDIUM_OTHER },
     { "a similar name",            ADDED(ROW("a", "1", "/mnt/dd")), { "", 0, "/mnt/d" }, MEDIUM_OTHER },
     { "an erased directory",       ADDED(ROW("a", "1", "/")), { "", 0, "/" }, MEDIUM_OTHER },
