@@ -62,6 +62,22 @@ storage_effect_matches(VolumeResolver *resolver, StorageEffectTest test, const E
                && shares_names(resolver, effect->volume, volid));
 }
 
+bool
+storage_volume_is_unfinished(StorageSet *set, const GPtrArray *journal, const char *volid)
+{
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
+
+    for (guint i = 0; i < journal->len; i++) {
+        const Effect *effect = journal->pdata[i];
+
+        if (effect->kind == EFFECT_VOLUME_CREATED
+            && storage_effect_matches(resolver, effect_reserves, effect, volid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool
 is_reserved(VolumeResolver *resolver, const GPtrArray *journal, const char *volid)
 {

@@ -30,6 +30,11 @@ char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
 /** storage_journal_entries: (transfer full) (element-type Effect): of all VMs. @cfs: (nullable) */
 GPtrArray *storage_journal_entries(CfsClient *cfs, GError **error);
 
+/** storage_volume_is_unfinished: @volid is the target of a copy that has not finished, and can hold
+ *  the data of a deleted disk (D6). */
+[[nodiscard]] bool storage_volume_is_unfinished(StorageSet *set, const GPtrArray *journal,
+                                                const char *volid);
+
 /** storage_effect_matches: applies @test, such as effect_reserves(), also across storages that
  *  share their names because they are on one directory, dataset or volume group. */
 typedef bool (*StorageEffectTest)(const Effect *effect, const char *volid);

@@ -71,6 +71,7 @@ quiet node1 qm set 102 --delete virtio1 --virtio0 "$raw,shared=1" && caught_up n
 create node3 103 --virtio0 "$raw,shared=1"
 quiet node1 qm start 102 && quiet node3 qm start 103
 ok "drives that all have shared=1 write to one volume"
+refused "*shared=1*103*" "and none of them moves to a copy of its own" node1 qm disk move 102 virtio0 local
 quiet node1 qm stop 102 && quiet node3 qm stop 103
 for node in node1 node3; do quiet $node pvesm alloc local 102 vm-102-disk-5.raw 1M; done
 quiet node1 qm set 102 --virtio0 local:102/vm-102-disk-5.raw && quiet node3 qm set 103 --virtio0 local:102/vm-102-disk-5.raw
@@ -143,3 +144,15 @@ soon 90 "*VM 107*" "HA reports the VM that has the volume" on node1 ha-manager e
 quiet node3 qm stop 107
 within 90 guest_runs_on 108 node1 node3
 ok "and starts its own when that has stopped"
+
+# --- Quorate's own work on a volume
+create node1 115 --virtio0 local:0.05,format=raw && create node1 116 &&
+    on node1 qemu-io -f raw -c 'write -q -P 1 0 50M' /var/lib/vz/images/115/vm-115-disk-0.raw
+quiet node1 qm disk move 115 virtio0 shared --format raw --bwlimit 8192 & mover=$!
+within 30 on node1 test -e /mnt/shared/images/115/vm-115-disk-0.raw
+refused "*has not finished*" "the target of a copy cannot be attached" node1 qm set 116 --virtio0 shared:115/vm-115-disk-0.raw
+wait $mover && quiet node1 qm disk move 115 virtio0 local && quiet node1 pvesr create-local-job 115-0 node2 --schedule yearly &&
+    within 120 on node1 pvesr run 115-0 && quiet node1 pvesr update 115-0 --rate 1
+quiet node1 pvesr verify 115-0 --low-priority 1 2> /dev/null & verifier=$!
+within 30 on node1 pgrep -x qemu-nbd && quiet node1 qm destroy 115 --purge 1; ok "a verification does not keep a VM from being destroyed"
+wait $verifier || true

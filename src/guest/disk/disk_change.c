@@ -14,7 +14,6 @@
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
-#include "storage/reserve.h"
 #include "storage/core/volume_id.h"
 #include "storage/move_note.h"
 #include "storage/reserve.h"
@@ -284,6 +283,22 @@ find_target(const Disk *disk, char **format, GError **error)
     return there;
 }
 
+/* The other VMs would go on writing to the old volume. */
+static bool
+check_not_shared(const Disk *disk, GError **error)
+{
+    g_autoptr(QPropertyString) drive =
+        guest_get_properties(guest_config_main(disk->file->config), disk->key, NULL);
+    VolumeRelease release = release_of(disk);
+
+    release.others_only = true;
+    return drive == NULL || !guest_key_is_disk(guest_key_find(disk->key, NULL))
+           || !q_property_bool(drive, "shared", false)
+           || volume_release_check_one(&release, disk->volume, error)
+           || q_prefix_error(error,
+                             "%s has shared=1, so detach it from the other VMs first: ", disk->key);
+}
+
 static bool
 check_move(const Disk *disk, GError **error)
 {
@@ -299,7 +314,7 @@ check_move(const Disk *disk, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "storage '%s' does not support content type 'images'", storage);
     }
-    if (!guest_check_move(disk->volume, storage, format, error)) {
+    if (!guest_check_move(disk->volume, storage, format, error) || !check_not_shared(disk, error)) {
         return false;
     }
     if (strcmp(move->key, "tpmstate0") == 0 && disk->running) {
@@ -664,23 +679,6 @@ guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, cons
                && guest_file_write(call->cfs, file, error));
 }
 
-/* The target of an unfinished copy can still hold the data of a deleted disk. */
-static bool
-is_unfinished(StorageSet *set, const GPtrArray *journal, const char *volid)
-{
-    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
-
-    for (guint i = 0; i < journal->len; i++) {
-        const Effect *effect = journal->pdata[i];
-
-        if (effect->kind == EFFECT_VOLUME_CREATED
-            && storage_effect_matches(resolver, effect_reserves, effect, volid)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void
 add_forgotten(const GuestCall *call, StorageSet *set, const GPtrArray *journal, GuestConfig *config)
 {
@@ -697,7 +695,7 @@ add_forgotten(const GuestCall *call, StorageSet *set, const GPtrArray *journal, 
             g_autofree char *named = guest_disk_named(set, config, volid, true);
 
             if (named == NULL && !guest_volume_is_internal(volid)
-                && !is_unfinished(set, journal, volid)) {
+                && !storage_volume_is_unfinished(set, journal, volid)) {
                 guest_say(call, "VM %u: add unreferenced volume '%s' as unused disk", call->vmid,
                           volid);
                 guest_keep_volume(config, volid, call->vmid);

@@ -4,6 +4,7 @@
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "storage/lock.h"
+#include "storage/reserve.h"
 
 enum { LOCK_WAIT_MS = 10000 };
 
@@ -51,6 +52,17 @@ check_exists(StorageSet *set, const char *volid, GError **error)
     return volume != NULL || q_propagate_error(error, &cause);
 }
 
+static bool
+check_finished(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
+{
+    g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
+
+    return journal != NULL
+           && (!storage_volume_is_unfinished(set, journal, volid)
+               || q_set_error(error, Q_ERROR_BUSY,
+                              "volume '%s' belongs to an operation that has not finished", volid));
+}
+
 GuestAttach *
 guest_attach_begin(StorageSet *set, CfsClient *cfs, const char *before, const char *after,
                    GPtrArray *made, GError **error)
@@ -76,7 +88,7 @@ guest_attach_begin(StorageSet *set, CfsClient *cfs, const char *before, const ch
             }
             g_ptr_array_add(attach->locks, lock);
         }
-        if (!check_exists(set, volid, error)) {
+        if (!check_exists(set, volid, error) || !check_finished(set, cfs, volid, error)) {
             return NULL;
         }
     }

@@ -340,10 +340,13 @@ storage_media_differ(JsonObject *entry, const char *node, const char *other)
                || lacks_sign(entry, node, other) || lacks_sign(entry, other, node));
 }
 
+/* Files that were copied both ways pass for signs, but each copy of the mark has its own ctime. */
 bool
 storage_media_are_same(JsonObject *entry, const char *node, const char *other)
 {
     return are_marked(entry, node, other) && !storage_media_differ(entry, node, other)
+           && q_json_int(storage_media_row(entry, node), "marked", 0)
+                  == q_json_int(storage_media_row(entry, other), "marked", 0)
            && q_json_bool(storage_media_row(entry, node), "signed", false)
            && q_json_bool(storage_media_row(entry, other), "signed", false);
 }

@@ -66,12 +66,13 @@ test_pairs(void)
     /* clang-format off */
     g_autoptr(JsonObject) entry = storage_media_entry(
         ADDED(ROW("a", "1", "/") "," ROW("b", "1", "/") "," ROW("c", "2", "/") "," UNMARKED("d", "/") ","
+              "\"copy\":{\"id\":\"1\",\"marked\":8,\"signed\":true},"
               "\"clone\":{\"id\":\"1\",\"signed\":true,\"lacks\":[\"a\"]},\"reader\":{\"id\":\"1\"}"), "s");
     static const struct {
         const char *node;
         bool is_same, differs;
     } pairs[] = { { "b", true, false }, { "c", false, true }, { "clone", false, true },
-                  { "d", false, false }, { "reader", false, false }, { "unknown", false, false } };
+                  { "copy", false, false }, { "d", false, false }, { "reader", false, false }, { "unknown", false, false } };
     /* clang-format on */
 
     for (size_t i = 0; i < G_N_ELEMENTS(pairs); i++) {
