@@ -11,10 +11,10 @@ report(const ClaimHolder *one, const ClaimHolder *other, gpointer doctor)
     bool is_owner = claim_owner_of(other->claim->volume) == other->claim->vmid;
     const VolumeClaim *stays = is_owner ? other->claim : one->claim;
     const VolumeClaim *goes = is_owner ? one->claim : other->claim;
-    g_autofree char *remedy =
-        g_strdup_printf("If the guests coordinate their writes, give both drives shared=1. "
-                        "Otherwise run: qm shutdown %u && qm set %u --delete %s",
-                        goes->vmid, goes->vmid, goes->key);
+    g_autofree char *remedy = g_strdup_printf(
+        "If it is raw and the guests coordinate their writes, give both drives shared=1. "
+        "Otherwise run: qm shutdown %u && qm set %u --delete %s",
+        goes->vmid, goes->vmid, goes->key);
     JsonObject *row = finding_add(doctor, FAULT, "two-writers", remedy,
                                   "VM %u can lose writes, and cannot restart: its %s is '%s', to "
                                   "which %s of VM %u writes too",

@@ -178,7 +178,7 @@ static const Check checks[] = {
       "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
-      "Detach the volume from one of them. If the guests coordinate their writes, give each drive shared=1." },
+      "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },
 
     { UPGRADE_FROM_0_4, "inherit", { "pve/datacenter.cfg", "pve-compat", has_option },
       "With pve-compat, commands no longer keep settings that they do not name",

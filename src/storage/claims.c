@@ -85,13 +85,17 @@ read_file(ClaimView *view, uint32_t vmid, GError **error)
 
 /* ------------------------------------------------------------------ the claims of one VM */
 
+/* Two writers corrupt the metadata of a qcow2 or vmdk image, whatever the guests agree on. */
 static ClaimMode
-mode_of(const QPropertyString *options)
+mode_of(const QPropertyString *options, const char *volume)
 {
+    bool is_raw = !g_str_has_suffix(volume, ".qcow2") && !g_str_has_suffix(volume, ".vmdk")
+                  && g_str_equal(q_property_get(options, "format", "raw"), "raw");
+
     if (q_property_bool(options, "ro", false)) {
         return CLAIM_READ;
     }
-    return q_property_bool(options, "shared", false) ? CLAIM_SHARED : CLAIM_WRITE;
+    return is_raw && q_property_bool(options, "shared", false) ? CLAIM_SHARED : CLAIM_WRITE;
 }
 
 static bool
@@ -128,7 +132,7 @@ volume_claims_of(StorageSet *set, const GuestSection *section, uint32_t vmid)
         if (guest_drive_is_cloudinit(drive)) { /* each start writes it */
             add_claim(claims, vmid, CLAIM_WRITE, drive->id, volume);
         } else if (!drive->cdrom) {
-            add_claim(claims, vmid, mode_of(drive->options), drive->id, volume);
+            add_claim(claims, vmid, mode_of(drive->options, volume), drive->id, volume);
         } else if (is_disk_image(set, volume)) {
             add_claim(claims, vmid, CLAIM_READ, drive->id, volume);
         }

@@ -36,7 +36,7 @@ caught_up node2
 refused "*VM 100*qm shutdown 100*" "a start on another node is refused, with the way out" node2 qm start 101
 is "$(on node2 pvecm doctor --upgrade-from 0.5.0)" "*virtio0 of VM 100 and virtio0 of VM 101*" "the check before an upgrade lists both"
 quiet node2 qm set 101 --virtio0 "$file,format=qcow2,shared=1"
-refused "*VM 100*" "also by path, and if only one drive has shared=1" node2 qm start 101
+refused "*VM 100*" "also by path, and with shared=1" node2 qm start 101
 quiet node2 qm set 101 --virtio0 "$disk,ro=1" && quiet node2 qm start 101
 ok "a read-only drive is no writer"
 refused "*VM 100*" "a hot-plug is refused" node2 qm set 101 --virtio1 shared:100/vm-100-disk-1.raw
@@ -71,6 +71,10 @@ quiet node1 qm set 102 --delete virtio1 --virtio0 "$raw,shared=1" && caught_up n
 create node3 103 --virtio0 "$raw,shared=1"
 quiet node1 qm start 102 && quiet node3 qm start 103
 ok "drives that all have shared=1 write to one volume"
+quiet node1 pvesm alloc shared 117 vm-117-disk-0.qcow2 1M && create node1 117 --virtio0 shared:117/vm-117-disk-0.qcow2,shared=1 &&
+    create node1 118 --virtio0 shared:117/vm-117-disk-0.qcow2,shared=1 && quiet node1 qm start 117
+refused "*VM 117*" "but not to a qcow2 image" node1 qm start 118
+quiet node1 qm stop 117
 refused "*shared=1*103*" "and none of them moves to a copy of its own" node1 qm disk move 102 virtio0 local
 quiet node1 qm stop 102 && quiet node3 qm stop 103
 for node in node1 node3; do quiet $node pvesm alloc local 102 vm-102-disk-5.raw 1M; done
@@ -151,7 +155,7 @@ create node1 115 --virtio0 local:0.05,format=raw && create node1 116 &&
 quiet node1 qm disk move 115 virtio0 shared --format raw --bwlimit 8192 & mover=$!
 within 30 on node1 test -e /mnt/shared/images/115/vm-115-disk-0.raw
 refused "*has not finished*" "the target of a copy cannot be attached" node1 qm set 116 --virtio0 shared:115/vm-115-disk-0.raw
-wait $mover && quiet node1 qm disk move 115 virtio0 local && quiet node1 pvesr create-local-job 115-0 node2 --schedule yearly &&
+wait $mover && quiet node1 qm disk move 115 virtio0 local && quiet node1 pvesr create-local-job 115-0 node3 --schedule yearly &&
     within 120 on node1 pvesr run 115-0 && quiet node1 pvesr update 115-0 --rate 1
 quiet node1 pvesr verify 115-0 --low-priority 1 2> /dev/null & verifier=$!
 within 30 on node1 pgrep -x qemu-nbd && quiet node1 qm destroy 115 --purge 1; ok "a verification does not keep a VM from being destroyed"

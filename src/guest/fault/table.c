@@ -43,7 +43,7 @@ const DiskFaultRow disk_fault_rows[] = {
       "Correct the VM's configuration, or restart the VM." },
 
     { "other-writer", other_writer_detect, START,
-      "Stop the other VM, detach the volume, or give each of its drives shared=1." },
+      "Stop the other VM, detach the volume, or give each drive of a raw volume shared=1." },
 
     { 0 },
 };

@@ -39,6 +39,7 @@ test_files(void)
         { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "", "" },
         { VM, "cpu: custom-a\nefidisk0: a:b\n", "efi", "efi" },
         { VM, "cores: 2 # note\nhostpci0: 01:00,x-vga=1\nscsi0: /dev/sdb\n", "comments gpu root-options", "" },
+        { VM, "scsi0: a:1/vm-1-disk-0.qcow2,shared=1\nscsi1: a:1/vm-1-disk-0.qcow2,shared=1\n", "two-writers", "two-writers" },
         { VM, "scsi0: a:vm-1-disk-0\nscsi1: a:vm-1-disk-0,shared=1\n", "two-writers", "two-writers" },
         { VM, "scsi0: a:vm-1-disk-0,shared=1\nscsi1: a:vm-1-disk-0,shared=1\nscsi2: a:vm-1-disk-1\n", "", "" },
         { "pve/mapping/pci.cfg", "a\n\tmap id=1:2,iommugroup=3\n", "pci-mapping", "pci-mapping" },
