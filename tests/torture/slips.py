@@ -23,7 +23,7 @@ LOCAL_ROOT, SHARED_ROOT = "/var/lib/vz/slips", "/mnt/shared/slips"
 COMMAND_S, RETRY_S, START_S, FINDING_S, REPLICA_S = 90, 30, 90, 60, 45
 # Findings that a VM of a slip has anyway.
 STANDING = ("backup-on-same-node", "confinement", "no-backup-job", "no-kvm", "vm-unprotected")
-COMMAND = re.compile(r"\b(ha-manager|pvecm|pvesh|pvesm|pvesr|qm) [a-z].*")
+COMMAND = re.compile(r"(?<!')\b(ha-manager|pvecm|pvesh|pvesm|pvesr|qm) [a-z].*")  # a quoted one only shows more
 # The node's own write comes after all that was acknowledged anywhere.
 CAUGHT_UP = 'mkdir -p /etc/pve/caught-up && rmdir /etc/pve/caught-up; exec "$@"'
 DESTROY = """ha-manager remove vm:$0; qm stop $0 --skiplock 1; pvesr delete $0-0 && pvesr run $0-0
