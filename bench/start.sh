@@ -23,7 +23,9 @@ for count in 1 10; do
     for n in $(seq 0 $((count - 1))); do disks+=("--virtio$n" "shared:0.01,format=qcow2"); done
     for release in new old; do "in_$release" guest_create_idle node1 $vmid "${disks[@]}" > /dev/null; done
     for _ in $(seq "$rounds"); do
-        new_us+="$(start_us $vmid) " && old_us+="$(in_old start_us $vmid) " || { false; ok "VM $vmid starts"; exit; }
+        if ! { new_us+="$(start_us $vmid) " && old_us+="$(in_old start_us $vmid) "; }; then
+            lab_result 1 "VM $vmid starts" || exit
+        fi
     done
     new_us=$(median "$new_us") old_us=$(median "$old_us")
     [ $((100 * new_us)) -le $((105 * old_us)) ]

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """intended.py [LIST NOTES]: reads the differences from the latest release on standard input, one in each line.
 
-Prints those that intended.txt does not list, and the lines of that list that name no difference or no entry of the upgrade notes.
+Prints those that intended.txt does not list,
+and the lines of that list that name no difference or no entry of the upgrade notes.
 """
 import re
 import sys

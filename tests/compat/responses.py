@@ -117,7 +117,8 @@ def compare(record, expected):
         for name, facts in read().items():
             record.setdefault(name, set()).update(facts)
         problems = list(missing(record, expected))
-        if not any(problem.startswith("GET ") and not intended.covers(problem) for problem in problems) or time.monotonic() > deadline:
+        may_arrive = any(problem.startswith("GET ") and not intended.covers(problem) for problem in problems)
+        if not may_arrive or time.monotonic() > deadline:
             return problems
         time.sleep(5)
 
