@@ -21,16 +21,22 @@ project_args = [
   '-D_GNU_SOURCE', '-DG_LOG_DOMAIN="quorate"',
   # The API is GLib 2.74 (Debian 12): newer calls fail to compile, older ones do not warn.
   '-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
-  cc.get_supported_arguments(
-    '-Wno-unused-parameter', '-Wno-missing-field-initializers', '-Wno-sign-compare',
-    '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wshadow', '-Wvla', '-Wundef',
-    '-Wformat=2', '-Wno-format-nonliteral', '-Wpointer-arith', '-Wwrite-strings',
-    '-Werror=implicit-function-declaration', '-Werror=return-type', '-Werror=incompatible-pointer-types',
-    '-fno-strict-aliasing', '-fstack-protector-strong'),
+  '-Wno-unused-parameter', '-Wno-missing-field-initializers', '-Wno-sign-compare',
+  '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wshadow', '-Wvla', '-Wundef',
+  '-Wformat=2', '-Wno-format-nonliteral', '-Wpointer-arith', '-Wwrite-strings',
+  '-fno-strict-aliasing',
   # Otherwise `= {0}` clears only the first member of a union, and padding may carry stack contents into a message.
   '-fzero-init-padding-bits=all',
 ]
+# The parts of -fhardened. That option itself leaves parts out beside -fPIC, Debian's flags and Meson's linker options.
+project_args += ['-fstack-protector-strong', '-fstack-clash-protection', '-ftrivial-auto-var-init=zero']
+project_args += host_machine.cpu_family() == 'x86_64' ? ['-fcf-protection=full'] : []
+# Fortified calls need the optimizer, and would bypass the sanitizers' own versions of these functions.
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+  project_args += ['-Wp,-U_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=3']
+endif
 add_project_arguments(project_args, language: 'c')
+add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
 
 glib_dep = [dependency('glib-2.0', version: '>= 2.74'), dependency('gobject-2.0')]
 gio_dep = [dependency('gio-2.0'), dependency('gio-unix-2.0')]
