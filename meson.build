@@ -33,7 +33,7 @@ project_args += ['-fstack-protector-strong', '-fstack-clash-protection', '-ftriv
 project_args += host_machine.cpu_family() == 'x86_64' ? ['-fcf-protection=full'] : []
 # Fortified calls need the optimizer, and would bypass the sanitizers' own versions of these functions.
 if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
-  project_args += ['-Wp,-U_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=3']
+  project_args += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3']
 endif
 add_project_arguments(project_args, language: 'c')
 add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
