@@ -1,6 +1,8 @@
 #include "import/apply.h"
 #include <string.h>
 #include <syslog.h>
+#include "base/conversion_record.h"
+#include "base/format_version.h"
 #include "base/sorted.h"
 #include "cluster/cluster_paths.h"
 #include "firewall/core/inputs.h"
@@ -10,6 +12,7 @@
 #include "import/placement.h"
 #include "import/unreferenced.h"
 #include "ops/cluster/tree.h"
+#include "ops/conversion/table.h"
 #include "ops/ha/files.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -219,6 +222,9 @@ journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
     }
     if (!g_hash_table_contains(source->files, HA_RULES_FILE)) {
         journal_add(journal, tree, HA_RULES_FILE);
+    }
+    if (!g_hash_table_contains(source->files, CONVERSION_FILE)) {
+        journal_add(journal, tree, CONVERSION_FILE);
     }
     if (disarmed) {
         g_string_append_printf(journal, "%c %s\n", WAS_DISARMED, STATUS_FILE);
@@ -472,6 +478,23 @@ enter(Ops *ops, GError **error)
                : NULL;
 }
 
+/* quorate-schedd goes on with what fails here, such as a storage that does not answer yet. */
+static bool
+convert_and_hold(Ops *ops, const ImportSource *source, GError **error)
+{
+    g_autoptr(GError) delay = nullptr;
+    bool is_current = source->manifest != nullptr
+                      && q_json_int(source->manifest, "cluster-version", 0) >= FORMAT_VERSION;
+
+    if (!is_current && !cfs_write(ops->cfs, CONVERSION_FILE, "", CFS_ANY, error)) {
+        return false;
+    }
+    if (!conversion_run(&(Conversion){ ops->cfs, ops->node, ops_say, ops }, &delay)) {
+        ops_warn(ops, "%s; the nodes keep trying", delay->message);
+    }
+    return cfs_write(ops->cfs, IMPORT_STATE_FILE, IMPORT_HELD "\n", CFS_ANY, error);
+}
+
 bool
 import_apply(Ops *ops, const ImportSource *source, GError **error)
 {
@@ -487,8 +510,7 @@ import_apply(Ops *ops, const ImportSource *source, GError **error)
     g_auto(GStrv) lines = journal_lines(journal);
     if (prepare(cfs, lines, error) && write_files(cfs, source, STAGE_PLAIN, error)
         && write_files(cfs, source, STAGE_NETWORK, error) && disarm_ha(cfs, error)
-        && write_files(cfs, source, STAGE_HA, error)
-        && cfs_write(cfs, IMPORT_STATE_FILE, IMPORT_HELD "\n", CFS_ANY, error)) {
+        && write_files(cfs, source, STAGE_HA, error) && convert_and_hold(ops, source, error)) {
         cfs_log(cfs, LOG_WARNING, "pvecm", "root@pam",
                 "imported a cluster. HA, onboot and jobs wait: " IMPORT_HOLD_TEXT);
         return true;

@@ -67,7 +67,8 @@ static const char unchecked[] =
     "priv/ceph.* priv/shadow-changed.cfg";
 
 /* Records that Quorate keeps for itself, and that stay true. */
-static const char records[] = "priv/disk-history/* priv/disk-ids/* backup-success.json";
+static const char records[] =
+    "priv/disk-history/* priv/disk-ids/* priv/conversion backup-success.json";
 
 static bool
 matches(const char *patterns, const char *path)

@@ -4,17 +4,21 @@
 #include "base/data_history.h"
 #include "base/shared_record.h"
 #include "base/sorted.h"
+#include "cfs/client/conversion.h"
 #include "cfs/client/join_record.h"
 #include "cfs/client/snapshot.h"
 #include "cluster/cluster_paths.h"
 #include "guest/operation/core/effect_damage.h"
 #include "replication/core/verification.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/record.h"
 #include "sys/system_disk.h"
 
 #define JOIN_PATH Q_STATE_DIR "/" JOIN_STATE_FILE
+
+constexpr int64_t CONVERSION_USUAL_S = 20;
 
 static bool
 history_is_damaged(const char *text)
@@ -151,9 +155,29 @@ check_interrupted_change(Doctor *doctor)
     json_object_set_string_member(row, "node", node);
 }
 
+static void
+check_conversion(Doctor *doctor)
+{
+    g_autoptr(GPtrArray) entries = cfs_list(doctor->cluster->cfs, "priv", nullptr);
+
+    for (guint i = 0; entries != nullptr && i < entries->len; i++) {
+        const CfsEntry *entry = entries->pdata[i];
+
+        if (g_str_equal(entry->name, strchr(CONVERSION_FILE, '/') + 1)
+            && q_clock_wall_s() - entry->mtime_s > CONVERSION_USUAL_S) {
+            finding_add(doctor, WARNING, "conversion-pending",
+                        "The nodes keep trying. Remove the cause that this shows: "
+                        "journalctl -u quorate-schedd -g conversion",
+                        "The configuration is not fully converted after the upgrade or import, so "
+                        "some defaults of this release do not apply yet");
+        }
+    }
+}
+
 void
 doctor_check_records(Doctor *doctor)
 {
+    check_conversion(doctor);
     check_interrupted_change(doctor);
     check_shared_records(doctor);
     /* Another check reports a disk that fails, and reading from it may block. */

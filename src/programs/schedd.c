@@ -9,6 +9,7 @@
 #include "guest/device/facts.h"
 #include "monitor/host_conditions.h"
 #include "monitor/observer.h"
+#include "ops/conversion/service.h"
 #include "ops/shutdown/service.h"
 #include "ops/update/service.h"
 #include "replication/jobs/schedule.h"
@@ -51,6 +52,7 @@ main(int argc, char **argv)
     backup_schedule_start("quorate-schedd");
     restic_compaction_schedule_start("quorate-schedd");
     restic_site_watch_start("quorate-schedd");
+    conversion_service_start("quorate-schedd");
     update_service_start("quorate-schedd");
     shutdown_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));

@@ -1,4 +1,5 @@
 #include "cfs/daemon/version_keeper.h"
+#include "base/conversion_record.h"
 #include "cfs/daemon/change_counter.h"
 #include "sys/log.h"
 #include "sys/version.h"
@@ -85,13 +86,47 @@ on_raised(const CfsOutcome *outcome, gpointer data)
     }
 }
 
+static void
+on_conversion_ordered(const CfsOutcome *outcome, gpointer data)
+{
+    CfsVersionKeeper *keeper = data;
+
+    if (outcome->result.code != UPDATE_DONE) {
+        on_raised(outcome, keeper);
+        return;
+    }
+    keeper->is_raising = false;
+    cfs_version_keeper_check(keeper);
+}
+
+/* An earlier release or Proxmox VE wrote whatever the tree holds; a new node's tree is empty. */
+static bool
+order_conversion(CfsVersionKeeper *keeper)
+{
+    CfsHost *host = keeper->daemon->host;
+    const Tree *tree = cfs_host_tree(host);
+
+    if (tree_figures(tree).bytes == 0 || tree_lookup(tree, CONVERSION_FILE) != nullptr) {
+        return false;
+    }
+    g_autoptr(GBytes) empty = g_bytes_new_static("", 0);
+    Update *update = update_new();
+    if (tree_lookup(tree, "priv") == nullptr) {
+        update_mkdir(update, "priv");
+    }
+    update_create(update, CONVERSION_FILE, empty, false);
+    keeper->is_raising = true;
+    cfs_host_update(host, update, on_conversion_ordered, keeper, nullptr);
+    return true;
+}
+
 static gboolean
 on_raise_due(gpointer data)
 {
     CfsVersionKeeper *keeper = data;
 
     keeper->raise_source = 0;
-    if (cfs_version_keeper_can_raise(keeper)) {
+    if (cfs_version_keeper_can_raise(keeper) && !order_conversion(keeper)) {
         CfsHost *host = keeper->daemon->host;
         const TreeEntry *conf = tree_lookup(cfs_host_tree(host), "corosync.conf");
         Update *update = update_new();
