@@ -64,7 +64,9 @@ guest_filter_complete(const GuestPort *port, GError **error)
     }
     /* Also while no rules are loaded, the VM must not reach the host through this bridge. On a
      * device without an address, rp_filter drops every packet. */
-    netdev_sysctl_set(rp_filter, 1, NULL);
+    if (!netdev_sysctl_set(rp_filter, 1, error)) {
+        return false;
+    }
     guest_port_disable_ipv6(devices.bridge);
     guest_port_disable_ipv6(devices.link);
     guest_port_disable_ipv6(devices.port);

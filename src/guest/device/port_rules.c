@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <net/if.h>
 #include <string.h>
 #include <unistd.h>
@@ -150,8 +151,12 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
     if (!filters_vlans(port->bridge)) {
         return true;
     }
-    if (port->tag > 1) {
-        netdev_link_set_vlans(uplink, (NetdevVlans){ 1, 1, .remove = true }, NULL);
+    g_autoptr(GError) cause = NULL;
+    /* A port that stayed in the default VLAN would get that VLAN's frames. */
+    if (port->tag > 1
+        && !netdev_link_set_vlans(uplink, (NetdevVlans){ 1, 1, .remove = true }, &cause)
+        && q_error_errno(cause) != ENOENT) {
+        return q_propagate_error(error, &cause);
     }
     for (guint i = 0; i < trunks->len; i++) {
         if (!netdev_link_set_vlans(uplink, g_array_index(trunks, NetdevVlans, i), error)) {
