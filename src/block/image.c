@@ -1,6 +1,7 @@
 #include "block/image.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -322,9 +323,13 @@ on_extents(void *data, const char *context, uint64_t offset, uint32_t *entries, 
     bool is_bitmap = strcmp(context, ALLOCATION) != 0;
 
     for (size_t i = 0; i + 1 < count; i += 2) {
-        uint64_t end = offset + entries[i];
+        uint64_t end = 0;
         bool set = is_bitmap ? (entries[i + 1] & BITMAP_DIRTY) != 0 : (entries[i + 1] & HOLE) == 0;
 
+        if (ckd_add(&end, offset, entries[i])) {
+            *nbd_error = EOVERFLOW;
+            return -1;
+        }
         if (set && end > offset) {
             mark(map, offset, end, is_bitmap ? REPLICATION_CHANGED : REPLICATION_HAS_DATA);
         }
@@ -444,7 +449,9 @@ seek_alone(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *end
                          error)) {
             return false;
         }
-        offset += clear_bytes;
+        if (ckd_add(&offset, offset, clear_bytes)) {
+            return q_set_error(error, Q_ERROR_IO, "QEMU reports an extent outside of the disk");
+        }
         count = clear_bytes == count * SEEK_BYTES ? MIN(2 * count, READS_MAX) : 1;
         more = clear_bytes > 0 && q_clock_mono_ms() < deadline_ms;
     }

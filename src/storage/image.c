@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <gio/gio.h>
 #include <signal.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -98,10 +99,11 @@ read_info(const char *path, const char *format, GError **error)
 static bool
 ends_early(const char *path, JsonObject *check, int64_t cluster_bytes)
 {
-    int64_t end = q_json_int(check, "image-end-offset", 0);
+    int64_t end = q_json_int(check, "image-end-offset", 0), last_cluster = 0;
     struct stat file;
 
-    return stat(path, &file) == 0 && S_ISREG(file.st_mode) && file.st_size <= end - cluster_bytes;
+    return stat(path, &file) == 0 && S_ISREG(file.st_mode)
+           && (ckd_sub(&last_cluster, end, cluster_bytes) || file.st_size <= last_cluster);
 }
 
 static bool

@@ -1,5 +1,6 @@
 #include "backup/core/vma_header.h"
 #include <inttypes.h>
+#include <stdckdint.h>
 #include "backup/core/vma_priv.h"
 
 enum {
@@ -172,7 +173,9 @@ check_device(const VmaHeader *header, unsigned id, const char *name, uint64_t si
                            "device '%s' has %" PRIu64 " bytes, not a positive multiple of %d", name,
                            size_bytes, SECTOR_BYTES);
     }
-    if (size_bytes > VMA_TOTAL_MAX_BYTES - vma_header_total_bytes(header)) {
+    uint64_t total_bytes = 0;
+    if (ckd_add(&total_bytes, vma_header_total_bytes(header), size_bytes)
+        || total_bytes > VMA_TOTAL_MAX_BYTES) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "device '%s' is too large: the disks of one archive are limited to "
                            "%" PRIu64 " TiB",
@@ -303,8 +306,9 @@ blob_length(const Blobs *blobs, size_t offset)
 static bool
 find_blobs(Blobs *blobs, GError **error)
 {
-    for (size_t at = 1; at < blobs->size; at += 2 + blob_length(blobs, at)) {
-        if (blobs->size - at < 2 || blobs->size - at - 2 < blob_length(blobs, at)) {
+    for (size_t at = 1, end = 0; at < blobs->size; at = end) {
+        if (ckd_add(&end, at, 2) || end > blobs->size || ckd_add(&end, end, blob_length(blobs, at))
+            || end > blobs->size) {
             return q_set_error(error, Q_ERROR_INVALID,
                                "the blob at offset %zu ends outside the header's blob area", at);
         }
@@ -373,12 +377,13 @@ VmaHeader *
 vma_header_decode(const uint8_t *bytes, size_t length, GError **error)
 {
     uint64_t start = vma_get(bytes + BLOB_START_AT, 4), size = vma_get(bytes + BLOB_SIZE_AT, 4);
+    size_t end = 0;
 
     if (!vma_md5_matches(bytes, length, MD5_AT)) {
         q_set_error(error, Q_ERROR_INVALID, "the header is damaged: MD5 checksum mismatch");
         return NULL;
     }
-    if (start < VMA_HEADER_FIXED_BYTES || start + size > length) {
+    if (start < VMA_HEADER_FIXED_BYTES || ckd_add(&end, start, size) || end > length) {
         q_set_error(error, Q_ERROR_INVALID, "the blob area is outside the header");
         return NULL;
     }

@@ -1,5 +1,6 @@
 #include "backup/core/vma_reader.h"
 #include <inttypes.h>
+#include <stdckdint.h>
 #include "backup/core/vma_priv.h"
 
 enum {
@@ -220,11 +221,12 @@ check_slot(VmaReader *reader, Slot slot, GError **error)
 {
     Coverage *coverage = &reader->coverage[slot.id];
     const VmaDevice *device = coverage->device;
+    uint64_t offset = 0;
 
     if (device == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "unknown device ID %u", slot.id);
     }
-    if (slot.cluster >= vma_device_clusters(device)
+    if (ckd_mul(&offset, slot.cluster, (uint64_t)VMA_CLUSTER_BYTES) || offset >= device->size_bytes
         || slot.mask >> blocks_inside(device, slot.cluster) != 0) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "cluster %" PRIu64 " reaches past the end of device '%s'", slot.cluster,

@@ -1,4 +1,5 @@
 #include "backup/restic/upkeep.h"
+#include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/config_archives.h"
@@ -169,7 +170,9 @@ is_small(const GPtrArray *snapshots)
     uint64_t bytes = 0;
 
     for (guint i = 0; i < snapshots->len && bytes <= SMALL_BYTES; i++) {
-        bytes += restic_snapshot_number(snapshots->pdata[i], RESTIC_TAG_DATA);
+        if (ckd_add(&bytes, bytes, restic_snapshot_number(snapshots->pdata[i], RESTIC_TAG_DATA))) {
+            return false;
+        }
     }
     return bytes <= SMALL_BYTES;
 }

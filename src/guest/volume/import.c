@@ -1,5 +1,6 @@
 #include "guest/volume/import.h"
 #include <errno.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include "base/plural.h"
@@ -133,7 +134,11 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
     if (!find_image(set, source, &image, error)) {
         return NULL;
     }
-    uint64_t bytes = (image.is.size_bytes + 4095) / 4096 * 4096;
+    int64_t bytes = 0; /* QEMU's sizes have a sign */
+    if (ckd_add(&bytes, image.is.size_bytes, -image.is.size_bytes % 4096)) {
+        q_set_error(error, Q_ERROR_INVALID, "the image '%s' is too large", source);
+        return NULL;
+    }
     g_autofree char *volume = operation_alloc_target(call, set, storage, format, bytes, error);
     g_autoptr(StorageUse) target = volume != NULL ? storage_use(set, volume, error) : NULL;
     g_autofree char *path =

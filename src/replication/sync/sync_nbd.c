@@ -1,5 +1,6 @@
 #include "replication/sync/sync_nbd.h"
 #include <errno.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/socket.h>
 #include "replication/wire/stream.h"
@@ -82,7 +83,9 @@ sync_nbd_export(uint32_t volume, uint64_t size_bytes)
 static bool
 open_export(int fd, const uint8_t *data, size_t length, uint32_t *volume)
 {
-    if (length < 4 || take(data, 4) > length - 4) {
+    size_t end = 0;
+
+    if (length < 4 || ckd_add(&end, 4, take(data, 4)) || end > length) {
         return false;
     }
     g_autofree char *name = g_strndup((const char *)data + 4, take(data, 4));
@@ -143,6 +146,10 @@ sync_nbd_receive(int fd, SyncNbdWrite *write, uint8_t *buffer)
                              .offset = take(head + 16, 8),
                              .length = (uint32_t)take(head + 24, 4),
                              .is_zero = command == COMMAND_WRITE_ZEROES };
+    int64_t end = 0;
+    if (ckd_add(&end, write->offset, write->length)) {
+        return false;
+    }
     return write->is_zero
            || (command == COMMAND_WRITE && write->length <= REPLICATION_PAYLOAD_MAX
                && read_all(fd, buffer, write->length));

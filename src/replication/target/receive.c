@@ -1,5 +1,6 @@
 #include "replication/target/receive.h"
 #include <signal.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
 #include "base/error_json.h"
@@ -479,7 +480,11 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
         return replica_writer_write(receiver->writer, message, error);
     }
     volume->is_written = !volume->known;
-    uint64_t end = MIN(message->offset + message->length, volume->size);
+    uint64_t end = 0;
+    if (ckd_add(&end, message->offset, message->length)) {
+        return q_set_error(error, Q_ERROR_INVALID, "a write is outside of the VM's volumes");
+    }
+    end = MIN(end, volume->size);
     if (message->kind == REPLICATION_DATA
         && q_space_is_due(&volume->unchecked_bytes, message->length)
         && !q_space_check(receive_is_staged(receiver, volume) ? volume->changes : volume->path,

@@ -1,6 +1,7 @@
 #include "replication/target/receive_write.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
 #include "guest/volume/image_locks.h"
@@ -357,9 +358,9 @@ replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, G
     Volume *volume =
         message->volume < writer->volumes->len ? writer->volumes->pdata[message->volume] : NULL;
     bool has_data = message->kind == REPLICATION_DATA;
+    uint64_t end = 0;
 
-    if (volume == NULL || message->offset > volume->size
-        || message->length > volume->size - message->offset) {
+    if (volume == NULL || ckd_add(&end, message->offset, message->length) || end > volume->size) {
         return q_set_error(error, Q_ERROR_INVALID, "a write is outside of the VM's volumes");
     }
     Target *target = &writer->targets[message->volume];
@@ -374,8 +375,7 @@ replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, G
     write_stamp_begin(volume->stamp);
     bool written = !is_raw    ? write_through_qemu(volume, target, message, error)
                    : has_data ? write_raw(writer, volume, target, message, error)
-                              : zero_raw(volume, target, message->offset,
-                                         message->offset + message->length, error);
+                              : zero_raw(volume, target, message->offset, end, error);
     write_stamp_end(volume->stamp);
     target->dirty = is_raw || volume->image != NULL;
     return written;

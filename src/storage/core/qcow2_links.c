@@ -1,4 +1,5 @@
 #include "storage/core/qcow2_links.h"
+#include <stdckdint.h>
 #include <string.h>
 
 #define EXTENSION_BACKING_FORMAT 0xe2792acaU
@@ -52,7 +53,9 @@ qcow2_is_marked_corrupt(const uint8_t *head, size_t length)
 static bool
 take_text(const uint8_t *head, size_t length, uint64_t offset, uint64_t bytes, char **text)
 {
-    if (offset > length || bytes > length - offset) {
+    size_t end = 0;
+
+    if (ckd_add(&end, offset, bytes) || end > length) {
         return false;
     }
     g_free(*text);
@@ -80,7 +83,9 @@ parse_extensions(const uint8_t *head, size_t length, uint64_t end, Qcow2Links *l
                 && !take_text(head, length, at, bytes, &links->data_file))) {
             return false;
         }
-        at += (bytes + 7) / 8 * 8;
+        if (ckd_add(&at, at, (bytes + 7) / 8 * 8)) {
+            return false;
+        }
     }
     return !has_data_file || links->data_file != NULL;
 }

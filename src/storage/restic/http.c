@@ -1,6 +1,7 @@
 #include "storage/restic/http.h"
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
+#include <stdckdint.h>
 #include <string.h>
 #include "sys/library.h"
 #include "sys/progress.h"
@@ -85,12 +86,14 @@ static size_t
 receive(char *bytes, size_t size, size_t count, void *data)
 {
     Transfer *transfer = data;
+    guint length = 0, total = 0;
 
-    if (transfer->response->len + size * count > RESTIC_LOAD_MAX_BYTES) {
+    if (ckd_mul(&length, size, count) || ckd_add(&total, transfer->response->len, length)
+        || total > RESTIC_LOAD_MAX_BYTES) {
         return 0;
     }
-    g_byte_array_append(transfer->response, (uint8_t *)bytes, (guint)(size * count));
-    return size * count;
+    g_byte_array_append(transfer->response, (uint8_t *)bytes, length);
+    return length;
 }
 
 static int

@@ -1,4 +1,4 @@
-foreach name : ['copy_list', 'diverged', 'durability', 'image_server', 'labels', 'live', 'mirror', 'receive_write', 'removal', 'store', 'stream', 'sync_queue', 'undo']
+foreach name : ['copy_list', 'diverged', 'durability', 'image_server', 'labels', 'live', 'mirror', 'receive_write', 'removal', 'store', 'stream', 'sync_nbd', 'sync_queue', 'undo']
   test('replication-' + name, executable('test-replication-' + name, 'test_' + name + '.c', dependencies: replication_dep),
     suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 endforeach

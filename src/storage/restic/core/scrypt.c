@@ -1,5 +1,6 @@
 #include "storage/restic/core/scrypt.h"
 #include <nettle/pbkdf2.h>
+#include <stdckdint.h>
 #include <string.h>
 
 enum {
@@ -13,9 +14,12 @@ enum {
 bool
 scrypt_cost_is_valid(ScryptCost cost)
 {
+    int64_t memory_blocks = 0, work_blocks = 0;
+
     return cost.r >= 1 && cost.r <= R_MAX && cost.p >= 1 && cost.p <= P_MAX && cost.n >= 2
-           && cost.n <= MEMORY_MAX_BLOCKS / cost.r && (cost.n & (cost.n - 1)) == 0
-           && cost.n * cost.r * cost.p <= WORK_MAX_BLOCKS;
+           && (cost.n & (cost.n - 1)) == 0 && !ckd_mul(&memory_blocks, cost.n, cost.r)
+           && memory_blocks <= MEMORY_MAX_BLOCKS && !ckd_mul(&work_blocks, memory_blocks, cost.p)
+           && work_blocks <= WORK_MAX_BLOCKS;
 }
 
 static inline uint32_t

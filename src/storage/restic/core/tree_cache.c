@@ -1,5 +1,6 @@
 #include "storage/restic/core/tree_cache.h"
 #include <nettle/poly1305.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <zstd.h>
 
@@ -116,15 +117,17 @@ static bool
 take_node(Stream *stream, GPtrArray *tree)
 {
     Head head;
+    size_t chunk_bytes = 0;
 
     if (!take(stream, &head, sizeof head) || head.name[NAME_BYTES - 1] != '\0'
-        || head.chunk_count > CHUNKS_MAX) {
+        || head.chunk_count > CHUNKS_MAX
+        || ckd_mul(&chunk_bytes, head.chunk_count, sizeof(ResticId))) {
         return false;
     }
     ResticNode *node = restic_tree_add_file(tree, head.name, head.size_bytes, head.chunk_count);
     node->is_directory = head.is_directory != 0;
     node->subtree = head.subtree;
-    return take(stream, node->chunks, node->chunk_count * sizeof(ResticId));
+    return take(stream, node->chunks, chunk_bytes);
 }
 
 GPtrArray *
