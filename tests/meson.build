@@ -6,8 +6,9 @@ test_env.set('QUORATE_SOURCE', meson.project_source_root())
 
 # A test's own code takes longer to optimize and link than to run. The libraries under test are the product's.
 # GCC uses the precompiled header only with the x86 options that its -O2 implies.
+x86_args = host_machine.cpu_family() == 'x86_64' ? ['-munroll-only-small-loops', '-mvzeroupper'] : []
 test_build = {
-  'c_args': get_option('optimization') == '2' ? ['-Og', cc.get_supported_arguments('-munroll-only-small-loops', '-mvzeroupper')] : [],
+  'c_args': get_option('optimization') == '2' ? ['-Og'] + x86_args : [],
   'link_args': get_option('b_sanitize') == 'none' ? cc.get_supported_link_arguments('-fuse-ld=gold') : [],
 }
 
@@ -51,6 +52,13 @@ test('citations', find_program('house/test-citations'), suite: 'house', protocol
 test('intended', find_program('house/test-intended'), suite: 'house')
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('repository', find_program('house/test-repository'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+  hardened = []
+  foreach name, program : built
+    hardened += program
+  endforeach
+  test('hardening', find_program('house/test-hardening'), suite: 'house', protocol: 'tap', args: hardened)
+endif
 test('check', find_program('house/test-check'), suite: 'house', timeout: 120)
 test('changed', find_program('house/test-changed'), suite: 'house', timeout: 120)
 test('shards', find_program('house/test-shards'), suite: 'house', args: [meson.project_build_root()], timeout: 120)

@@ -1,7 +1,7 @@
 # One precompiled header for the whole project. Meson's c_pch would compile one for each target, which costs a small
 # library or a test more than it saves. GCC uses it only if these flags agree with a file's, and warns if they do not.
 pch_dep = declare_dependency()
-if get_option('b_pch') and cc.get_id() == 'gcc' and not get_option('b_pie')
+if get_option('b_pch') and not get_option('b_pie')
   pch_args = ['-fPIC', '-pthread']
   pch_args += run_command('pkg-config', '--cflags', 'gio-2.0', 'json-glib-1.0', check: true).stdout().split()
   meson_args = ['-D_FILE_OFFSET_BITS=64', '-std=' + get_option('c_std')]
