@@ -135,11 +135,12 @@ api_warn(ApiCall *call, const char *format, ...)
     ops_warn(api_ops(call), "%s", text);
 }
 
-static void
-keep_caution(ApiCall *call, const char *text)
+void
+api_caution(ApiCall *call, const char *text)
 {
     char *earlier = call->priv->caution;
 
+    api_warn(call, "%s", text);
     /* A method that is retried after a conflict repeats its warnings. */
     if (earlier == NULL || strstr(earlier, text) == NULL) {
         call->priv->caution =
@@ -149,37 +150,15 @@ keep_caution(ApiCall *call, const char *text)
 }
 
 void
-api_caution(ApiCall *call, const char *text)
+api_caution_with(ApiCall *call, JsonObject *statement)
 {
-    api_warn(call, "%s", text);
-    keep_caution(call, text);
-}
+    g_autofree char *line = ha_statement_line(statement);
 
-void
-api_caution_with(ApiCall *call, const char *text, JsonArray *statements)
-{
-    guint count = json_array_get_length(statements);
-    bool on_terminal = call->is_cli && !call->is_task && count > 0 && isatty(STDERR_FILENO);
-
-    if (text != NULL && on_terminal) {
-        keep_caution(call, text);
-    } else if (text != NULL) {
-        api_caution(call, text);
-    }
-    if (count > 0 && call->priv->statements == NULL) {
+    api_caution(call, line);
+    if (call->priv->statements == NULL) {
         call->priv->statements = json_array_new();
     }
-    for (guint i = 0; i < count; i++) {
-        JsonObject *statement = q_json_object_copy(json_array_get_object_element(statements, i));
-
-        q_json_set_optional(statement, "warning", text);
-        json_array_add_object_element(call->priv->statements, statement);
-        if (on_terminal) {
-            g_autofree char *line = ha_statement_line(statement);
-
-            api_warn(call, "%s", line);
-        }
-    }
+    json_array_add_object_element(call->priv->statements, json_object_ref(statement));
 }
 
 void
@@ -712,9 +691,7 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         g_autofree char *id = api_method_id(call->method);
         q_warn("%s: %s", id, complaint);
     }
-    if (api_compat_affects(call->method) && api_compat_is_on(call)) {
-        api_compat_adjust(call->method, answer);
-    }
+    api_compat_adjust(call->method, answer);
     return answer;
 }
 
@@ -792,7 +769,6 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         answer =
             node != NULL ? forward(&call, node, raw, error) : run_here(&call, raw, extra, error);
         api_error_normalize(error != NULL ? *error : NULL);
-        api_compat_adjust_error(&call, error != NULL ? *error : NULL);
     }
     if (extra != NULL && extra->upid == NULL && answer != NULL && method->returns == API_UPID
         && JSON_NODE_HOLDS_VALUE(answer)) {

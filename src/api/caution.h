@@ -1,12 +1,6 @@
 #pragma once
 #include "api/method.h"
 
-/**
- * api_caution_with:
- * @text: (nullable): as for api_caution(): for scripts, logs and the field "warning"
- * @statements: the same as data (ha/core/insight/statement.h)
- *
- * A terminal gets the sentences of @statements instead of @text. An HTTP client gets them as
- * "statements" beside the data; each names in "warning" the line that it stands for.
- */
-void api_caution_with(ApiCall *call, const char *text, JsonArray *statements);
+/** api_caution_with: api_caution() with the sentence of @statement (ha/core/insight/statement.h).
+ *  An HTTP client also gets @statement itself, in "statements" beside the data. */
+void api_caution_with(ApiCall *call, JsonObject *statement);

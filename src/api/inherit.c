@@ -1,6 +1,4 @@
 #include "api/inherit.h"
-#include <string.h>
-#include "api/compat.h"
 #include "ops/vm/retained.h"
 
 bool
@@ -8,9 +6,7 @@ api_inherit_retain(ApiCall *call, uint32_t vmid, const QSection *section, GError
 {
     CfsClient *cfs = api_cfs(call, error);
 
-    return cfs != NULL
-           && (api_compat_is_on(call) ? retained_store(cfs, vmid, section, error)
-                                      : retained_forget(cfs, vmid, q_section_id(section), error));
+    return cfs != NULL && retained_store(cfs, vmid, section, error);
 }
 
 void
@@ -18,19 +14,6 @@ api_inherited_clear(ApiInherited *inherited)
 {
     g_clear_pointer(&inherited->predecessor, g_free);
     g_clear_pointer(&inherited->keys, g_ptr_array_unref);
-}
-
-/* A command inherits only on request. */
-static bool
-wants_settings(ApiCall *call, uint32_t vmid)
-{
-    int level = vmid == RETAINED_BACKUP_JOBS ? 2 : 1;
-
-    if (api_given(call, "inherit")) {
-        return strcmp(api_given_text(call, "inherit"), "0") != 0 && api_compat_level(call) >= level;
-    }
-    return level == 2 ? api_compat_keeps_replaced(call)
-                      : api_is_http(call) && api_compat_is_on(call);
 }
 
 bool
@@ -45,9 +28,6 @@ api_inherit(ApiCall *call, uint32_t vmid, const QSectionConfig *present, QSectio
         return retained != NULL;
     }
     inherited->predecessor = g_strdup(q_section_id(old));
-    if (!wants_settings(call, vmid)) {
-        return true;
-    }
     g_autoptr(GPtrArray) keys = retained_keys(old);
     inherited->keys = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; i < keys->len; i++) {
@@ -80,10 +60,8 @@ api_inherit_end(ApiCall *call, uint32_t vmid, const QSection *created,
         }
     }
     if (settings->len > 0) {
-        g_autofree char *text =
-            g_strdup_printf("%s: pve-compat has kept these settings of the deleted "
-                            "predecessor: %s",
-                            owner, settings->str);
+        g_autofree char *text = g_strdup_printf(
+            "%s: these settings of the deleted predecessor are kept: %s", owner, settings->str);
         api_caution(call, text);
     }
     if (inherited->predecessor != NULL

@@ -2,14 +2,8 @@
 #include "api/method.h"
 #include "base/section_config.h"
 
-/* With pve-compat, an HA resource or a replication job inherits Quorate's own settings from the
- * one that it replaces (ops/vm/retained.h). */
-
-#define API_PARAM_INHERIT(Type)                                                                    \
-    API_PARAM(Type, inherit, API_BOOLEAN, .optional = true,                                        \
-              .doc = "With the cluster option pve-compat: take the settings that Proxmox VE does " \
-                     "not have from a deleted predecessor, unless the request names them. "        \
-                     "By default, only HTTP clients do.")
+/* An HA resource or a job inherits Quorate's own settings from the one that it replaces, unless the
+ * request names them (ops/vm/retained.h). */
 
 /** api_inherit_retain: call it before @section, an object of the VM, is deleted. */
 bool api_inherit_retain(ApiCall *call, uint32_t vmid, const QSection *section, GError **error);

@@ -189,11 +189,6 @@ api_value_check(const ApiParam *param, const char *name, ApiOrigin origin, char 
     if ((*why = length_complaint(param, *text)) != NULL) {
         return false;
     }
-    const char *digit;
-    if (param->was_boolean && boolean_text(*text, origin, &digit)) {
-        g_free(*text);
-        *text = g_strdup(digit);
-    }
     if (!type_fits(param, origin, text, &number)) {
         *why = g_strdup_printf("type check ('%s') failed - got '%s'", api_kind_name(param->kind),
                                *text);
@@ -237,7 +232,7 @@ scalar_text(const ApiParam *param, JsonNode *node, char **why)
         return g_strdup(
             g_ascii_formatd(number, sizeof number, "%.15g", json_node_get_double(node)));
     }
-    if (type == G_TYPE_BOOLEAN && (param->kind == API_BOOLEAN || param->was_boolean)) {
+    if (type == G_TYPE_BOOLEAN && param->kind == API_BOOLEAN) {
         return g_strdup(json_node_get_boolean(node) ? "1" : "0");
     }
     *why = g_strdup_printf("type check ('%s') failed - got %s", api_kind_name(param->kind),

@@ -115,7 +115,6 @@ static const DatacenterOption options[] = {
     { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },
     { "next-id", DATACENTER_PROPERTIES, next_id_rows, .doc = "lower=N,upper=N" },
     { "notify", DATACENTER_PROPERTIES, notify_rows, .doc = "Deprecated notification settings; only stored." },
-    { "pve-compat", DATACENTER_LEVEL, .max = 2, .def = "0", .since = 5, .new_values = "2", .doc = "1: respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know. 2: keep more of a replaced object, and refuse lists without quorum." },
     { "registered-tags", DATACENTER_STRING, .keeps_invalid = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     { "replication", DATACENTER_PROPERTIES, migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
     { "tag-style", DATACENTER_PROPERTIES, tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
@@ -184,21 +183,6 @@ check_properties(const QPropertyRow *rows, const char *value, GError **error)
            || q_set_error(error, Q_ERROR_INVALID, "network: '%s' is not a network", network);
 }
 
-int
-datacenter_level(const char *name, const char *value)
-{
-    guint64 level;
-    bool on = false;
-
-    if (value == NULL || q_parse_bool(value, &on)) {
-        return on;
-    }
-    return g_ascii_string_to_unsigned(value, 10, 0, (guint64)datacenter_option(name)->max, &level,
-                                      NULL)
-               ? (int)level
-               : -1;
-}
-
 static bool
 check_value(const DatacenterOption *option, const char *value, GError **error)
 {
@@ -221,9 +205,6 @@ check_value(const DatacenterOption *option, const char *value, GError **error)
                || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
     case DATACENTER_BOOLEAN:
         return q_parse_bool(value, &yes) || q_set_error(error, Q_ERROR_INVALID, "expected 0 or 1");
-    case DATACENTER_LEVEL:
-        return datacenter_level(option->name, value) >= 0
-               || q_set_error(error, Q_ERROR_INVALID, "expected 0 to %g", option->max);
     default:
         return option->pattern == NULL || q_matches(option->pattern, value)
                || q_set_error(error, Q_ERROR_INVALID, "invalid value");
@@ -329,7 +310,8 @@ datacenter_effective(const char *name, const char *written, GPtrArray *problems)
     g_autofree char *plain = datacenter_without_comment(name, written);
     g_autoptr(GError) error = NULL;
 
-    if (plain == NULL) {
+    /* Release 0.5.0 has these options. Their lines stay until the conversion removes them. */
+    if (plain == NULL || (option == NULL && q_is_word_of("pve-compat confine", name))) {
         return NULL;
     }
     if (option == NULL) {

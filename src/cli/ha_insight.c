@@ -1,7 +1,6 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <time.h>
-#include <unistd.h>
 #include "cli/verdict.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/insight/waits.h"
@@ -41,8 +40,7 @@ print_decisions(JsonArray *rows)
 {
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        JsonArray *events =
-            q_json_array(row, json_object_has_member(row, "sentences") ? "sentences" : "events");
+        JsonArray *events = q_json_array(row, "sentences");
         time_t at = (time_t)q_json_int(row, "at_s", 0);
         struct tm parts;
         char when[32];
@@ -141,12 +139,7 @@ print_unplaced(JsonObject *answer)
         JsonObject *row = json_array_get_object_element(rows, i);
         g_autofree char *line = ha_statement_line(q_json_object(row, "statement"));
 
-        if (isatty(STDOUT_FILENO)) {
-            puts(line);
-        } else {
-            printf("%s does not run: %s\n", q_json_string(row, "sid", ""),
-                   q_json_string(row, "why", ""));
-        }
+        puts(line);
         print_replica(row, "  ");
         print_verdicts(row, "  ");
     }
@@ -192,14 +185,9 @@ print_overcommitted(JsonObject *answer)
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        JsonArray *lost = q_json_array(row, "nodes");
         g_autofree char *text = ha_outcome_overcommit_text(row);
 
-        printf("%s", lost != NULL ? "without" : "WARN");
-        for (guint k = 0; lost != NULL && k < json_array_get_length(lost); k++) {
-            printf(" %s", json_array_get_string_element(lost, k));
-        }
-        printf(": memory is overcommitted: %s\n", text);
+        printf("WARN: memory is overcommitted: %s\n", text);
     }
 }
 
@@ -283,75 +271,11 @@ ha_show_history(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
-static void
-print_lost_nodes(JsonObject *row)
-{
-    JsonArray *nodes = q_json_array(row, "nodes");
-
-    printf("without");
-    for (guint i = 0; i < json_array_get_length(nodes); i++) {
-        printf(" %s", json_array_get_string_element(nodes, i));
-    }
-}
-
-static void
-print_risks(JsonArray *rows)
-{
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonObject *row = json_array_get_object_element(rows, i);
-
-        print_lost_nodes(row);
-        printf(": %s is at risk: %s\n", q_json_string(row, "sid", ""),
-               q_json_string(row, "why", ""));
-    }
-}
-
-static void
-print_loss(JsonObject *loss)
-{
-    JsonArray *unplaced = q_json_array(loss, "unplaced");
-
-    print_lost_nodes(loss);
-    printf(":%s\n", q_json_bool(loss, "quorate", true)
-                        ? ""
-                        : " no majority remains, so no HA VM keeps running");
-    for (guint i = 0; i < json_array_get_length(unplaced); i++) {
-        JsonObject *row = json_array_get_object_element(unplaced, i);
-        printf("  %s does not run: %s\n", q_json_string(row, "sid", ""),
-               q_json_string(row, "why", ""));
-    }
-}
-
 int
 ha_show_safety(const CliCall *call, JsonNode *node)
 {
-    static const char *const groups[] = { "one", "two" };
-    JsonObject *answer = json_node_get_object(node);
+    g_autofree char *text = cli_safety_text(json_node_get_object(node));
 
-    if (isatty(STDOUT_FILENO)) {
-        g_autofree char *text = cli_safety_text(answer);
-
-        fputs(text, stdout);
-        return 0;
-    }
-    printf("%s\n", q_json_string(answer, "text", ""));
-    for (size_t i = 0; i < G_N_ELEMENTS(groups); i++) {
-        JsonObject *group = q_json_object(answer, groups[i]);
-        JsonArray *losses = group != NULL ? q_json_array(group, "losses") : NULL;
-        for (guint n = 0; losses != NULL && n < json_array_get_length(losses); n++) {
-            print_loss(json_array_get_object_element(losses, n));
-        }
-        if (group != NULL) {
-            print_overcommitted(group);
-            print_risks(q_json_array(group, "risks"));
-        }
-    }
-    JsonArray *faults = q_json_array(answer, "faults");
-    for (guint i = 0; faults != NULL && i < json_array_get_length(faults); i++) {
-        JsonObject *fault = json_array_get_object_element(faults, i);
-        printf("WARN: %s: %s\n", q_json_string(fault, "node", ""),
-               q_json_string(fault, "text", ""));
-    }
-    print_unknown(q_json_array(answer, "doubts"));
+    fputs(text, stdout);
     return 0;
 }

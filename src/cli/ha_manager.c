@@ -36,6 +36,7 @@ show_status(const CliCall *call, JsonNode *answer)
     JsonObject *verbose = JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
     JsonArray *rows = verbose != NULL ? q_json_array(verbose, "rows") : json_node_get_array(answer);
     JsonNode *files = verbose != NULL ? json_object_get_member(verbose, "files") : NULL;
+    /* A pipe gets the format of Proxmox VE: one line for each row. */
     g_autofree char *lines = isatty(STDOUT_FILENO) ? status_with_verdict(rows, verbose != NULL)
                                                    : cli_ha_status_text(rows, false);
 

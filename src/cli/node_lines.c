@@ -124,24 +124,10 @@ finding_template(JsonObject *row)
     return g_regex_replace_literal(regex, text, -1, 0, "NODE", 0, NULL);
 }
 
-/* A prediction names its node only in the text: in the API, "node" marks a fault of that node. */
-static void
-add_predicted_node(JsonObject *row)
-{
-    g_auto(GStrv) parts = g_strsplit(q_json_string(row, "text", ""), "'", 3);
-
-    if (*node_of(row) == '\0' && g_strv_length(parts) == 3 && strcmp(parts[0], "If node ") == 0) {
-        json_object_set_string_member(row, "node", parts[1]);
-    }
-}
-
 char *
-cli_findings_text(JsonArray *findings, bool grouped)
+cli_findings_text(JsonArray *findings)
 {
-    for (guint i = 0; grouped && i < json_array_get_length(findings); i++) {
-        add_predicted_node(json_array_get_object_element(findings, i));
-    }
-    g_autoptr(GPtrArray) groups = group_rows(findings, grouped ? finding_template : NULL);
+    g_autoptr(GPtrArray) groups = group_rows(findings, finding_template);
     GString *text = g_string_new(NULL);
 
     for (guint i = 0; i < groups->len; i++) {
@@ -151,7 +137,7 @@ cli_findings_text(JsonArray *findings, bool grouped)
         g_autoptr(GString) lines = g_string_new(finding);
 
         /* So that "pvecm delnode NODE" can be pasted. */
-        if (grouped && *node_of(row) != '\0') {
+        if (*node_of(row) != '\0') {
             g_autofree char *argument = g_strdup_printf(" %s\n", node_of(row));
             g_string_replace(lines, " NODE\n", argument, 0);
         }

@@ -1,14 +1,13 @@
 #pragma once
 #include "base/json.h"
 
-/* Reports that repeat a line for each node. With @grouped, for a terminal, lines that differ only
- * in their node are merged at the place of the first. Without it, each row is printed as it is. */
+/* Reports that repeat a line for each node. Lines that differ only in their node are merged at the
+ * place of the first. */
 
 /** cli_ha_status_text: (transfer full): the lines of `ha-manager status`. Live LRMs in the same
- *  state are merged too, and show the oldest of their timestamps. With @grouped, the VMs come
- *  before times and advice. */
+ *  state are merged too, and show the oldest of their timestamps. The VMs come before times and
+ *  advice. Without @grouped, each row is one line, as in Proxmox VE. */
 char *cli_ha_status_text(JsonArray *rows, bool grouped);
 
-/** cli_findings_text: (transfer full): the findings of `pvecm doctor`, with their remedies.
- *  With @grouped, it adds "node" to the predictions in @findings. */
-char *cli_findings_text(JsonArray *findings, bool grouped);
+/** cli_findings_text: (transfer full): the findings of `pvecm doctor`, with their remedies */
+char *cli_findings_text(JsonArray *findings);

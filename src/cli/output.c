@@ -7,13 +7,14 @@
 
 enum { SERIAL_COLUMNS = 80 }; /* a serial terminal reports no size */
 
+/* Only the tables of Proxmox VE's commands are fitted to a terminal. */
 static int
-terminal_width(void)
+terminal_width(const CliCall *call)
 {
     struct winsize size;
 
-    if (!isatty(STDOUT_FILENO)) {
-        return 0; /* a script gets one line for each row */
+    if (!isatty(STDOUT_FILENO) || !q_is_word_of("pvesh pveum pvenode", call->program->name)) {
+        return 0; /* one line for each row */
     }
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
                                                                            : SERIAL_COLUMNS;
@@ -31,7 +32,7 @@ print_table(const CliCall *call, JsonArray *rows, const char *const *columns,
                        .utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0,
                        .keeps_order =
                            call->command != NULL && (call->command->flags & CLI_KEEPS_ORDER) != 0,
-                       .width = terminal_width() };
+                       .width = terminal_width(call) };
     g_autofree char *text = cli_table_text(&table, rows);
 
     fputs(text, stdout);

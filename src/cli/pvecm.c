@@ -1,6 +1,5 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
-#include <unistd.h>
 #include "api/backup/config.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
@@ -77,21 +76,18 @@ show_findings(const CliCall *call, JsonNode *answer)
 {
     JsonObject *result = json_node_get_object(answer);
 
-    if (isatty(STDOUT_FILENO) && json_object_has_member(result, "verdict")) {
+    if (json_object_has_member(result, "verdict")) {
         g_autofree char *text = cli_verdict_doctor_text(q_json_object(result, "verdict"));
 
         fputs(text, stdout);
     } else {
-        g_autofree char *lines =
-            cli_findings_text(q_json_array(result, "findings"), isatty(STDOUT_FILENO));
+        g_autofree char *lines = cli_findings_text(q_json_array(result, "findings"));
 
         fputs(lines, stdout);
         printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
                (int)q_json_int(result, "warnings", 0));
     }
-    if (isatty(STDOUT_FILENO)) {
-        puts("The guide is in /usr/share/doc/quorate/guide, and under Help in the web console.");
-    }
+    puts("The guide is in /usr/share/doc/quorate/guide, and under Help in the web console.");
     return 0;
 }
 

@@ -1,7 +1,6 @@
 #include "cli/pvesr.h"
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 #include "base/json_fields.h"
 #include "base/json_write.h"
 #include "api/replication/methods.h"
@@ -166,14 +165,12 @@ verified_state_text(JsonObject *row)
                      problem != NULL && strstr(state, problem) == NULL ? problem : NULL, NULL);
 }
 
-/* Only for a person: scripts rely on the output being that of one node. */
 static void
 mention_other_jobs(const CliCall *call, guint shown)
 {
     bool is_chosen =
         json_object_has_member(call->given, "all") || json_object_has_member(call->given, "guest");
-    g_autoptr(CfsClient) cfs =
-        !is_chosen && isatty(STDOUT_FILENO) ? cfs_client_connect("quorate", NULL) : NULL;
+    g_autoptr(CfsClient) cfs = !is_chosen ? cfs_client_connect("quorate", NULL) : NULL;
     g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, NULL) : NULL;
 
     if (jobs != NULL && jobs->len > shown) {

@@ -122,7 +122,7 @@ cli_verdict_doctor_text(JsonObject *verdict)
             json_array_add_object_element(rows, row);
         }
     }
-    g_autofree char *lines = cli_findings_text(rows, true);
+    g_autofree char *lines = cli_findings_text(rows);
     GString *out = g_string_new(lines);
     append_headline(out, verdict);
     if (json_array_get_length(findings) > 0) {

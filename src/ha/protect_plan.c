@@ -182,7 +182,8 @@ report_unplaced(const Scenario *scenario, JsonObject *answer, JsonObject *row, P
 {
     const HaConfig *config = scenario->config;
     const char *why = q_json_string(row, "why", "");
-    bool is_by_node = strcmp(why, q_json_string(row, "cause", "")) != 0;
+    bool is_by_node =
+        strcmp(why, q_json_string(q_json_object(row, "statement"), "detail", "")) != 0;
     JsonArray *verdicts = q_json_array(row, "nodes");
 
     add_once(plan->problems, "if %s fails, %s%s", config->node, why, remedy(scenario, answer, row));
@@ -267,7 +268,7 @@ report_displaced(JsonObject *before, JsonObject *answer, ProtectPlan *plan)
 
         if (find_row(before, "moves", "sid", sid) != NULL) {
             add_once(plan->problems, "%s would lose its protection: %s", sid,
-                     q_json_string(row, "cause", ""));
+                     q_json_string(q_json_object(row, "statement"), "detail", ""));
         }
     }
 }
@@ -291,7 +292,7 @@ report_domain(const Scenario *scenario, ProtectPlan *plan)
         g_autofree char *outcome = plan->outcome;
 
         add_once(plan->warnings, "it would not restart if failure domain '%s' fails: %s", label,
-                 q_json_string(row, "cause", ""));
+                 q_json_string(q_json_object(row, "statement"), "detail", ""));
         plan->outcome =
             g_strdup_printf("%s, but it stays down if all of '%s' fails", outcome, label);
     }

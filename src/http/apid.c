@@ -346,6 +346,9 @@ read_call(Apid *apid, HttpRequest *request, ApiVerb verb, const char *path, Http
         strcmp(path, "/access/ticket") == 0 || strcmp(path, "/access/openid/login") == 0;
     call->is_login = verb == API_POST && is_ticket;
     call->is_page = is_ticket && is_own_page(request, format);
+    call->is_console = http_request_header(request, "Quorate-Page") != nullptr;
+    const char *agent = http_request_header(request, "User-Agent");
+    call->is_proxmoxer = agent != nullptr && g_str_has_prefix(agent, "python-requests/");
     call->is_metrics =
         verb == API_GET && strcmp(http_request_path(request), HTTP_METRICS_PATH) == 0;
     call->is_websocket = http_request_is_websocket(request);

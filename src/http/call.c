@@ -209,7 +209,7 @@ session_of(Call *call, const ApiHost *with)
                          .node = call->apid->node,
                          .view = call->apid->view,
                          .origin = API_FROM_HTTP,
-                         .caller = call->is_page ? API_CALLER_CONSOLE : API_CALLER_CLIENT,
+                         .caller = call->is_console ? API_CALLER_CONSOLE : API_CALLER_CLIENT,
                          .no_forward = call->forwarded,
                          .cookie = call->cookie,
                          .authorization = call->authorization,
@@ -261,6 +261,19 @@ call_while_mounted(const ApiSession *session, const ApiMethod *method, JsonObjec
     return NULL;
 }
 
+/* Ansible's proxmox_firewall (community.proxmox 1.5.0) expects a new rule at the top, as in Proxmox
+ * VE, and then moves it. Otherwise it fails, or moves another rule. */
+static bool
+drop_rule_position(const Call *call, JsonObject *raw)
+{
+    if (!call->is_proxmoxer || call->verb != API_POST || !json_object_has_member(raw, "pos")
+        || !q_matches(".*/firewall/(rules|groups/.+)", call->method->path)) {
+        return false;
+    }
+    json_object_remove_member(raw, "pos");
+    return true;
+}
+
 static JsonNode *
 run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
@@ -299,11 +312,16 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
         json_object_remove_member(raw, "download");
         json_object_set_int_member(raw, "limit", 0);
     }
+    bool ignores_pos = drop_rule_position(call, raw);
     extra->users = users;
     JsonNode *answer = reads_mount(method)
                            ? call_while_mounted(&whole.session, method, raw, extra, error)
                            : api_call(&whole.session, method, raw, extra, error);
     extra->users = NULL;
+    if (ignores_pos && extra->caution == nullptr) {
+        extra->caution = g_strdup(
+            "pos: is ignored for python-requests, so the rule comes first; move it with moveto");
+    }
     return answer;
 }
 

@@ -47,9 +47,11 @@ typedef struct {
     bool is_stranger;
     char *on_behalf; /* whom another member acts for */
     bool forwarded, is_login, download, takes_gzip;
-    bool is_metrics; /* GET HTTP_METRICS_PATH */
-    bool is_tunnel;  /* the connection goes to a process of its own */
-    bool is_page;    /* our console, whose ticket lives in a cookie that no script can read */
+    bool is_metrics;   /* GET HTTP_METRICS_PATH */
+    bool is_tunnel;    /* the connection goes to a process of its own */
+    bool is_page;      /* our console, whose ticket lives in a cookie that no script can read */
+    bool is_console;   /* any request of it, not only those about its ticket */
+    bool is_proxmoxer; /* or another user of its HTTP library */
     HttpAnswer answer;
     char *text;        /* of a download */
     char *set_cookie;  /* of a page's login */

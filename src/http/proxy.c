@@ -266,9 +266,11 @@ static GString *
 request_head(const Relay *relay, size_t body_length)
 {
     static const char *const passed[] = {
-        "Authorization",         "Content-Type",           "Cookie",         "Last-Event-ID",
-        "CSRFPreventionToken",   "Quorate-Page",           "Sec-Fetch-Site", "Sec-WebSocket-Key",
-        "Sec-WebSocket-Version", "Sec-WebSocket-Protocol", "Upgrade",        HTTP_FOR_HEADER,
+        "Authorization",         "Content-Type",           "Cookie",
+        "Last-Event-ID",         "CSRFPreventionToken",    "User-Agent",
+        "Quorate-Page",          "Sec-Fetch-Site",         "Sec-WebSocket-Key",
+        "Sec-WebSocket-Version", "Sec-WebSocket-Protocol", "Upgrade",
+        HTTP_FOR_HEADER,
     };
     HttpRequest *request = relay->request;
     const char *query = http_request_query(request);

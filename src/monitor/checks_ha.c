@@ -195,7 +195,7 @@ monitor_check_redundancy(const MonitorCluster *cluster, NotifyFindings *findings
     g_autofree char *body =
         g_strdup_printf("For 5 minutes, HA has been unable to absorb the loss of one node:\n"
                         "  %s\n\nFor details, run: pvesh get /cluster/safety\n",
-                        q_json_string(admission, "text", ""));
+                        q_json_string(admission, "summary", ""));
     notify_findings_add(findings, "redundancy", REDUNDANCY_MS, 0,
                         notify_event_new("redundancy", cfs_client_node(cluster->cfs),
                                          NOTIFY_WARNING,

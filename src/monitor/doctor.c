@@ -315,9 +315,10 @@ add_losses(Doctor *doctor, JsonArray *losses)
             g_autofree char *remedy = g_strdup_printf(
                 "Make another node fit for it; 'ha-manager explain vm:%u' lists the obstacles.",
                 vmid);
-            JsonObject *row = finding_add(doctor, WARNING, "recovery", remedy,
-                                          "VM %u cannot be recovered if node '%s' fails: %s", vmid,
-                                          node, q_json_string(vm, "why", ""));
+            JsonObject *row =
+                finding_add(doctor, WARNING, "recovery", remedy,
+                            "VM %u cannot be recovered if node '%s' fails: %s", vmid, node,
+                            q_json_string(q_json_object(vm, "statement"), "detail", ""));
 
             json_object_set_int_member(row, "vmid", vmid);
         }

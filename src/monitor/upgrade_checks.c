@@ -18,6 +18,9 @@
 enum { NAMED_MAX = 5 };
 
 #define VMS "pve/nodes/*/qemu-server/*.conf"
+#define KEPT_SETTINGS                                                                              \
+    "^(ha|migration):.*(tolerance|grace|profile|overcommit|reboot_wait|postcopy)="                 \
+    "|^\\s+(max-loss|storage-loss|probe|depends|sync|verify-schedule|config-dir)\\s"
 
 /* A check of a setting asks the parser that reads it, which knows all its spellings. A regular
  * expression is for the form of a line itself, and for files of other programs. */
@@ -42,9 +45,7 @@ has_option(const char *text, const char *name)
 {
     g_autofree char *value = datacenter_value(text, name);
 
-    return value != NULL
-           && (datacenter_option(name)->kind != DATACENTER_LEVEL
-               || datacenter_level(name, value) > 0);
+    return value != NULL;
 }
 
 /* @types: a regex */
@@ -161,8 +162,7 @@ typedef struct {
     const char *id;
     Match match;
     const char *text, *remedy;
-    Match only_if;     /* optional */
-    UpgradeFrom first; /* the oldest release that it applies to */
+    Match only_if; /* optional */
 } Check;
 
 /* clang-format off */
@@ -176,14 +176,18 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },
       "A node affinity rule with 'affinity negative' keeps its VMs off its nodes, so they may migrate",
       "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },
+    { UPGRADE_FROM_0_5, "pve-compat", { "pve/datacenter.cfg", "^pve[-_]compat[ \\t]*:" },
+      "The options pve-compat and inherit are gone: every cluster behaves as at level 2, and commands keep settings too",
+      "Remove both from your scripts, and name each setting that a script has to reset." },
+    { UPGRADE_FROM_0_5, "responses", { "pve/user.cfg", "^token:" },
+      "Clients with API tokens get the fields and errors of Proxmox VE, and no list from a node without quorum",
+      "If pve-compat was below 2, check your own programs against the page on API clients." },
+    { UPGRADE_FROM_0_5, "kept-settings", { "pve/{datacenter,replication,ha/resources,jobs}.cfg", KEPT_SETTINGS },
+      "A command that sets 'ha' or 'migration', or replaces an HA resource or a job, keeps the settings that it does not name",
+      "Let scripts name each setting that they have to reset." },
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },
-
-    { UPGRADE_FROM_0_4, "inherit", { "pve/datacenter.cfg", "pve-compat", has_option },
-      "With pve-compat, commands no longer keep settings that they do not name",
-      "Give --inherit 1 to ha-manager add and pvesr, and all keys to --ha, where a script relies on that.",
-      .first = UPGRADE_FROM_0_4 },
 
     { UPGRADE_FROM_0_4, "one-release", { "pve/corosync.conf", "nodeid:(?s:.*)nodeid:" },
       "Running nodes may differ by only one release, so this cluster cannot be upgraded in one step",
@@ -194,9 +198,6 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_3, "verify", { "pve/replication.cfg", "local", has_section },
       "A lost replica on a directory or LVM may have been refilled with only the changed blocks",
       "After the upgrade, run for each such job: pvesr verify JOB" },
-    { UPGRADE_FROM_0_3, "pve-compat", { "pve/datacenter.cfg", "pve-compat", has_option },
-      "pve-compat changes more responses, and keeps settings that an HTTP request does not name",
-      "Check your scripts against the page on API clients." },
 
     { UPGRADE_FROM_0_2, "pci-mapping", { "pve/mapping/pci.cfg", "iommugroup=|subsystem-id=" },
       "iommugroup and subsystem-id of a PCI mapping are checked",
@@ -305,7 +306,7 @@ upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found,
     for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
         const Check *check = &checks[i];
 
-        if (from > check->last || from < check->first
+        if (from > check->last
             || (check->only_if.files != NULL && !has_match(root, &check->only_if))) {
             continue;
         }

@@ -8,7 +8,6 @@ typedef struct {
     char *create, *join, *address, *link1, *storage, *raidlevel;
     char *failure_domain;
     char **zfs;
-    int64_t pve_compat;
     bool bridge, pin_nics, wipe, accept_virtual, yes, dry_run;
     bool confine, sets_confine; /* the second: the first was given */
 } SetupOptions;

@@ -93,6 +93,14 @@ with tempfile.NamedTemporaryFile(suffix=".iso") as file:
     ok(rows and rows[0]["size"] == 200000, "it is there, whole", rows)
     api.nodes(node).storage("local").content.delete(volume)
 
+# Ansible's firewall module moves a new rule from the top to its position.
+rules = api.nodes(node).firewall.rules
+for pos, action in enumerate(("ACCEPT", "DROP")):
+    rules.post(type="in", action=action, pos=pos)
+ok(rules("0").get()["action"] == "DROP", "a new firewall rule comes first", rules.get())
+for _ in range(2):
+    rules("0").delete()
+
 # What exporters and inventories ask, one after the other.
 for path in ("cluster/status", "cluster/resources", "cluster/tasks", "nodes", "pools", "storage",
              "cluster/ha/status/current", "nodes/%s/status" % node, "nodes/%s/qemu" % node,

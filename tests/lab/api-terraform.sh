@@ -1,6 +1,6 @@
 #!/bin/bash
-# The requests of Terraform's providers that differ from an administrator's, replayed with curl: with and without
-# pve-compat, during outages, and when they replace objects whose settings they do not know.
+# The requests of Terraform's providers that differ from an administrator's, replayed with curl: on a sound cluster,
+# during outages, and when they replace objects whose settings they do not know.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 lab_up 2 --profile steady
@@ -18,10 +18,9 @@ task() { # as call: the exit status of the task
     within 60 has_stopped "$path" && get "$path" .data.exitstatus
 }
 has_stopped() { [ "$(get "$1" .data.status)" = stopped ]; }
-compat() { on node1 pvesh set /cluster/options --pve-compat "$1"; }
 vm=/nodes/node1/qemu/100
 
-# --- with and without pve-compat
+# --- fields and errors
 same "$(task POST /nodes/node1/qemu -d vmid=100 -d memory=32 -d boot=order=scsi0%3Bnet0 -d cicustom= -d cipassword= -d nameserver=)" OK \
     "a VM is created with empty options and without its boot devices"
 same "$(get $vm/rrddata?timeframe=day '.data | length')" 1440 "its statistics have rows"
@@ -48,14 +47,7 @@ fields() {
     echo "$(get $vm/firewall/rules/0 '[.data.pos]') $(get $vm/firewall/rules '[.data[].pos]')" \
         "$(get /cluster/mapping/dir/plain '[.data.description]') $(get $content '.data[0].size') $(get $content/import/cloud.qcow2 .data.size)"
 }
-same "$(fields)" '[0] [0] [""] 3221225472 3221225472' "without pve-compat, the fields are those of 0.3.0"
-is "$(call GET /nodes/node2/qemu/100/config)" "500 *does not exist: VM 100 is on node*" "as is the error for a VM on another node"
-is "$(call PUT $vm/config -d boot=order=scsi0%3Bnet0)" "400 *" "and for a resent boot order with a missing device"
-is "$(call GET /cluster/backup/gone)" "400 *No such job*" "and for a missing backup job"
-same "$(call GET /cluster/replication/100-9 | head -n 1)" "500 no such job '100-9'" "and for a missing replication job"
-same "$(task POST $vm/config -d delete=shares)" "WARNINGS: 1" "deleting an unset option warns"
-compat 1
-same "$(fields)" "[\"0\"] [0] [null] $bytes $bytes" "with it, those of Proxmox VE"
+same "$(fields)" "[\"0\"] [0] [null] $bytes $bytes" "the fields are those of Proxmox VE"
 is "$(call PUT $vm/config -d boot=order=scsi0%3Bnet0)" "200 *" "an unchanged boot order is accepted"
 is "$(call PUT $vm/config -d boot=order=scsi9)" "400 *" "a changed one still needs its devices"
 for verb in GET DELETE; do
@@ -72,14 +64,15 @@ wait $!; call DELETE /nodes/node2/network > /dev/null
 
 # --- warnings
 same "$(task POST $vm/config -d delete=shares)" OK "deleting an unset option causes none"
-is "$(call POST /nodes/node2/firewall/rules -d type=in -d action=ACCEPT -d pos=1)" "200 *pos: is ignored*" "an ignored position is reported"
+for pos in 0 1; do call POST /nodes/node2/firewall/rules -d type=in -d action=ACCEPT -d pos=$pos -d comment=$pos > /dev/null; done
+same "$(get /nodes/node2/firewall/rules '[.data[].comment]')" '["0","1"]' "a new rule gets its position"
 is "$(call PUT /cluster/options -d console=vv -d language=fr)" "200 *console: has no effect*language: has no effect*" "no warning hides another"
 on node2 qm create 102 --memory 32
 is "$(call PUT /nodes/node2/qemu/102/config -d autostart=1)" "200 *warning*autostart*" "another node's warning reaches the client"
 
 # --- settings that the client does not know
 on node1 pvesh set /cluster/options --ha tolerance=37,grace=9 --delete ha.profile
-is "$(call PUT /cluster/options -d ha=shutdown_policy=migrate)" "200 *has kept*ha.tolerance*" "the shutdown policy is set"
+is "$(call PUT /cluster/options -d ha=shutdown_policy=migrate)" "200 *are kept*ha.tolerance*" "the shutdown policy is set"
 same "$(get /cluster/options .data.ha)" '{"grace":9,"shutdown_policy":"migrate","tolerance":37}' "the other keys stay"
 call PUT /cluster/options -d delete=ha,ha.grace > /dev/null
 same "$(get /cluster/options .data.ha)" '{"tolerance":37}' "a deletion removes only those that it names"
@@ -93,10 +86,7 @@ replace_resource() { # [options of curl]: what the new resource has
 on node1 ha-manager add vm:100 --state ignored --max-loss 0 --storage-loss relocate --comment old
 same "$(replace_resource)" '["0","relocate",null]' "a replaced HA resource keeps Quorate's settings, and no others"
 same "$(replace_resource -d max-loss=60)" '["60","relocate",null]' "the request overrides them"
-same "$(replace_resource -d inherit=0)" '[null,null,null]' "or declines them"
-on node1 ha-manager set vm:100 --max-loss 0; compat 0
-same "$(replace_resource)" '[null,null,null]' "without pve-compat nothing is kept"
-compat 1; on node1 ha-manager set vm:100 --max-loss 0; call DELETE $resource > /dev/null
+call DELETE $resource > /dev/null
 
 has_no_job() { [ "$(get /cluster/replication)" = '[]' ]; }
 replace_job() { # OLD NEW: what the new job has

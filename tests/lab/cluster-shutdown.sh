@@ -7,7 +7,7 @@
 # shellcheck source=tests/lab/cluster-shutdown-lib.sh
 . "$(dirname "$0")/cluster-shutdown-lib.sh"
 copies_lab_up 3
-on node1 pvesh set /cluster/options --ha profile=steady,grace=0,shutdown_policy=migrate
+on node1 pvesh set /cluster/options --ha profile=steady,grace=0,shutdown_policy=migrate --delete ha.tolerance
 
 guest_create_idle node1 100 --startup order=1,up=4,down=2 > /dev/null
 vm_create node2 101 --startup order=2,down=2

@@ -124,5 +124,4 @@ same "$(byte node1 101) $(byte node2 102)" "11 22" "with the writes from after t
 replicate node1 101-0 && replicate node2 102-0
 same "$(byte node2 101) $(byte node1 102)" "11 22" "replication continues"
 is "$(as_ada /version)" "* 200" "API tokens work"
-isnt "$(n cat /etc/pve/datacenter.cfg)" "*pve-compat*" "the cluster's options are its own"
 is "$(n pvesh delete /cluster/backup/config)" "*backed up the cluster's configuration*" "deleting the job gives a warning"

@@ -24,7 +24,7 @@ soon 60 "*fault*$corrupt scsi1 as corrupt*" "nor of a VM without HA" predicted 1
 is "$(predicted 101 maintenance node1)" "*will stay on node1*$corrupt scsi1 as corrupt*" "a maintenance's preflight promises no migration"
 is "$(predicted 102 update)" "*$corrupt scsi1 as corrupt*" "nor does that of an update"
 what_if=$(on node2 ha-manager what-if --fail node1)
-is "$(grep vm:101 <<< "$what_if")" "*$corrupt scsi1 as corrupt*" "what-if says that the VM on shared storage stays down"
+is "$(grep 'VM 101 would not' <<< "$what_if")" "*$corrupt scsi1 as corrupt*" "what-if says that the VM on shared storage stays down"
 is "$(grep vm:100 <<< "$what_if")" "*node2*" "and that the other one starts from its replica"
 
 on node1 qm set 101 --delete scsi1 > /dev/null

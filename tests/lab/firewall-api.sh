@@ -35,10 +35,9 @@ on node1 pvesh set $dc/options --delete policy_out
 # Rules
 on node1 pvesh create $vm/rules --type out --action DROP --proto udp --dport "53, ntp" --pos 9 --comment 'ä "b" # <c>'
 same "$(get $vm/rules/2 '[.enable, .dport, .comment]')" '[0,"53,ntp","ä \"b\" # <c>"]' "a new rule is disabled and keeps its comment"
-same "$(get $vm/rules/2 '.line | type')" number "a rule has its line"
-on node1 sh -ec "pvesh set /cluster/options --pve-compat 1; pvesh create $vm/rules --type in --action REJECT --pos 9"
-same "$(get $vm/rules '[.[0].action, any(has("line"))]') $(get $vm/rules/0 .line)" '["REJECT",false] null' "pve-compat ignores pos and omits lines"
-on node1 sh -ec "pvesh delete $vm/rules/0; pvesh set /cluster/options --delete pve-compat"
+on node1 pvesh create $vm/rules --type in --action REJECT --pos 1
+same "$(get $vm/rules '[.[1].action, any(has("line"))]')" '["REJECT",false]' "a rule is inserted at its position"
+on node1 pvesh delete $vm/rules/1
 digest=$(get $vm/rules '.[0].digest')
 on node1 pvesh set $vm/rules/0 --moveto 2 --digest "$digest"
 same "$(get $vm/rules 'map(.action)')" '["web","ACCEPT","DROP"]' "moveto puts a rule before the one at that position"

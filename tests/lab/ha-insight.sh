@@ -21,7 +21,7 @@ caught_up node1
 
 is "$(on node1 ha-manager what-if --fail node1)" "*vm:100*node1 -> *(recover)*run again after*" \
     "what-if: the move, and how long"
-is "$(on node1 ha-manager what-if --fail node2,node3)" "*No majority*vm:101 does not run*" \
+is "$(on node1 ha-manager what-if --fail node2,node3)" "*No majority*VM 101 would not restart*" \
     "what-if: a majority lost"
 is "$(on node1 ha-manager what-if --maintenance node2)" "*vm:101*node2 -> *migrate*" \
     "what-if: maintenance"
@@ -47,7 +47,7 @@ is "$(on node1 ha-manager rules add resource-affinity apart --resources vm:100,v
 isnt "$(on node1 ha-manager rules list)" "*apart*" "which is not in the list then"
 is "$(on node1 cat /etc/pve/ha/rules.cfg 2>/dev/null)" "" "nothing was written by it"
 
-soon 60 "*admission*node may fail*" "status says what may fail, once all nodes have reported" on node1 ha-manager status
+soon 60 "*admission*survive the loss*" "status says what may fail, once all nodes have reported" on node1 ha-manager status
 rows_of() { on node1 pvesh get "$1" --output-format json; }
 is "$(rows_of /cluster/ha/status/current | jq -r 'map(.type) | unique | join(" ")')" "fencing lrm master quorum service" \
     "clients get the rows that they know"
@@ -58,9 +58,9 @@ is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "1 0
 within 60 eval 'rows_of /cluster/safety | holds ".unknown == []"'
 all_mib=$(on node1 ha-manager what-if --fail node1 --output-format json | jq '.nodes[0].max_memory / 1048576 - 64 | floor')
 on node1 qm create 102 --memory "$all_mib" && on node1 qm set 102 --lock backup > /dev/null
-too_large="with vm:102, any one node may fail, but memory would be overcommitted (node1: the VMs on node* would have * GiB)*"
+too_large="VMs could run out of memory if node1 fails: the VMs on node* would have * GiB*"
 is "$(on node1 ha-manager add 102 2>&1)" "WARN: $too_large" "a service that takes a promise away warns"
-soon 60 "*admission *memory would be overcommitted*" "and is added all the same" on node1 ha-manager status
+soon 60 "*admission *could run out of memory*" "and is added all the same" on node1 ha-manager status
 is "$(on node1 ha-manager set 102 --state stopped 2>&1)" "" "stopped, it takes nothing away"
 is "$(on node1 ha-manager set 102 --state started 2>&1)" "WARN: $too_large" "started, it does"
 on node1 sh -c 'ha-manager rules add resource-affinity apart --resources 100,101 --affinity negative &&
@@ -79,7 +79,7 @@ within 60 eval '! ha_says node1 vm:102'
 no() { ! on node1 ha-manager "$@" 2>&1; }
 is "$(on node1 ha-manager migrate 100 node1 2>&1)" "*is already on node 'node1'*" "a move to where it is says so"
 is "$(on node1 ha-manager rules add node-affinity home --resources 100 --nodes node1 --strict 1 2>&1)" \
-    "*with this rule, NOT every single node may fail*" "a rule that takes a promise away warns"
+    "*WARN: VM 100 would not restart if node1 fails*" "a rule that takes a promise away warns"
 is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:100 cannot leave node1*node2*rule 'home'*" \
     "what-if: why it would stay in spite of a maintenance"
 is "$(no rules add node-affinity away --resources 100 --nodes node2 --strict 1)" "*see rule 'home'*" "a contradiction is named"
@@ -87,7 +87,7 @@ on node1 ha-manager rules remove home; ok "it goes again"
 on node1 ha-manager crm-command disarm-ha freeze
 disarmed() { ha_says node1 "fencing disarmed"; }
 within 60 disarmed; ok "HA is disarmed"
-is "$(on node1 ha-manager status)" "*admission HA is disarmed: nothing is restarted*" "nothing is promised then"
+is "$(on node1 ha-manager status)" "*admission No VM would restart*HA is disarmed*" "nothing is promised then"
 is "$(no migrate 100 node2)" "*HA is disarmed (freeze)*arm-ha*" "nor moved"
 is "$(no crm-command node-maintenance enable node3)" "*HA is disarmed*" "nor is a node emptied"
 is "$(on node1 qm shutdown 100 2>&1)" "*HA is disarmed (freeze)*arm-ha*" "nor is a guest shut down"

@@ -22,7 +22,7 @@ ok "three VMs are protected"
 is "$(on node1 pvesm set btrfs --shared 1 2>&1)" "*is not shared: node 'node2' has its own replica of VM 100*" "a storage with replicas is not marked as shared"
 
 on node2 mount --bind /bin/false /usr/bin/qemu-system-x86_64
-soon 30 "*vm:100 does not run*node 'node2' cannot run VMs*" "a node whose QEMU fails takes no VM" on node1 ha-manager what-if --fail node1
+soon 30 "*VM 100 would not restart*node 'node2' cannot run VMs*" "a node whose QEMU fails takes no VM" on node1 ha-manager what-if --fail node1
 on node2 umount /usr/bin/qemu-system-x86_64
 within 30 recovers 100; ok "until it is repaired"
 
@@ -59,9 +59,9 @@ on node1 sh -c 'qm stop 110 && qm destroy 110' > /dev/null
 on node1 sh -ec 'cd /mnt/shared; mkdir -p images/111 private; qemu-img create -q -f raw private/base.raw 1M; chmod 600 private/base.raw
     qemu-img create -q -f qcow2 -F raw -b /mnt/shared/private/base.raw images/111/vm-111-disk-0.qcow2'
 idle 111 --virtio0 shared:111/vm-111-disk-0.qcow2 && on node1 ha-manager add 111 && within 90 ha_has_started node1 111 && on node1 qm set 111 --confine 1
-soon 90 "*vm:111 does not run*base.raw*--confine 0*" "a confined VM may not open every backing file" on node2 ha-manager what-if --fail node1
+soon 90 "*VM 111 would not restart*base.raw*--confine 0*" "a confined VM may not open every backing file" on node2 ha-manager what-if --fail node1
 on node1 qm set 111 --delete confine && on node1 mv /mnt/shared/private/base.raw /mnt/shared/private/gone.raw
-soon 90 "*vm:111 does not run*backing file*does not exist*" "and each VM needs it to exist" on node2 ha-manager what-if --fail node1
+soon 90 "*VM 111 would not restart*backing file*does not exist*" "and each VM needs it to exist" on node2 ha-manager what-if --fail node1
 on node1 sh -c 'ha-manager remove 111 && qm stop 111 && qm destroy 111; rm -r /mnt/shared/private' > /dev/null
 
 idle 109 --virtio0 local:0.001 && on node1 pvesr create-local-job 109-0 node2 --sync 1 > /dev/null && on node1 ha-manager add 109 2> /dev/null &&
@@ -75,7 +75,7 @@ same "$(on node1 qm set 102 --description text 2>&1 | grep WARN)" "" "a harmless
 is "$(on node1 qm set 102 --hookscript local:snippets/hook 2>&1)" \
     "*WARN: VM 102 is not protected by HA now: it cannot fail over to node2 (hookscript: *) or node3 (*" \
     "a hook script that one node has does, at once"
-is "$(on node2 ha-manager what-if --fail node1)" "*vm:102 does not run*node2*hookscript: 'local:snippets/hook'*" \
+is "$(on node2 ha-manager what-if --fail node1)" "*VM 102 would not restart*node2*hookscript: 'local:snippets/hook'*" \
     "and what-if knows by then"
 on node1 qm set 102 --delete hookscript
 
@@ -107,7 +107,7 @@ recovers 100; ok "and the VM still fails over"
 on node1 qm set 100 --virtio2 btrfs:0.001 2> /dev/null
 on node1 pvesr disable 101-0 2> /dev/null
 on node1 qm resize 101 virtio0 +1M > /dev/null
-soon 30 "*vm:101*(recover)*WARN: the replica on node 'node2' is older than the resize of*vm:102*(recover)*WARN: ide2*is ejected*vm:100 does not run*virtio2*" \
+soon 30 "*vm:101*(recover)*WARN: the replica on node 'node2' is older than the resize of*vm:102*(recover)*WARN: ide2*is ejected*VM 100 would not restart*virtio2*" \
     "what-if tells what each recovery loses" on node2 ha-manager what-if --fail node1
 
 # A storage that node1 mounts only some time after its boot.

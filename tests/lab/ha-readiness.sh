@@ -7,7 +7,7 @@ lab_up 3 --profile steady
 admission() { on node1 ha-manager status | grep ^admission; }
 what_if() { on node2 ha-manager what-if --fail node1 --output-format json; }
 findings() { on node1 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "recovery") | .text'; }
-is_healthy() { soon 60 "admission any one node may fail, not any two*" "$1" admission; }
+is_healthy() { soon 60 "admission The VMs under HA survive the loss of any one node" "$1" admission; }
 # Bind mounts hide the device from quorate-watchdogd; it is no socket then.
 hide_watchdog() { on "$1" mount --bind /dev/null /run/lab/watchdog; }
 show_watchdog() { on "$1" umount /run/lab/watchdog; }
@@ -22,7 +22,7 @@ what_if | holds '.unknown == [] and .overcommitted == [] and .moves[0].to == "no
 ok "what-if lacks no fact"
 
 hide_watchdog node2 && hide_watchdog node3
-soon 30 "*NOT every single node may fail (node1: *node2 takes no part in HA: no watchdog device*" \
+soon 30 "*VM 100 would not restart if node1 fails: *node2 takes no part in HA: no watchdog device*" \
     "idle nodes without a watchdog take the promise away" admission
 what_if | holds '.moves == [] and .unplaced[0].sid == "vm:100" and .time.seconds == 0'
 ok "what-if promises no time"
@@ -39,14 +39,14 @@ for name in watchdogd lrmd crmd; do
 done
 
 for node in node2 node3; do on "$node" mount -o bind,ro /mnt/shared/images /mnt/shared/images; done
-soon 60 "*NOT every single node may fail (node1: *is on a read-only file system*" "a read-only storage is found" admission
+soon 60 "*VM 100 would not restart if node1 fails: *is on a read-only file system*" "a read-only storage is found" admission
 for node in node2 node3; do on "$node" umount /mnt/shared/images; done
 is_healthy "and forgotten when it is writable"
 
 on node1 sh -ec 'mkdir -p /etc/pve/firewall; printf "[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n" > /etc/pve/firewall/cluster.fw
     qm set 100 --net1 e1000,bridge=vmbr0,firewall=1 --hotplug 0' > /dev/null
 daemons stop netd node2 node3
-soon 60 "*NOT every single node may fail (node1: *quorate-netd does not respond*" "a VM with a firewall needs quorate-netd" admission
+soon 60 "*VM 100 would not restart if node1 fails: *quorate-netd does not respond*" "a VM with a firewall needs quorate-netd" admission
 daemons start netd node2
 soon 60 "*vm:100 *node1 -> node2*" "one node with it suffices" on node2 ha-manager what-if --fail node1
 daemons start netd node3
@@ -54,13 +54,13 @@ on node1 sh -c 'qm set 100 --delete net1; rm /etc/pve/firewall/cluster.fw' > /de
 
 if [ "$(cat /proc/sys/vm/overcommit_memory)" = 0 ]; then
     on node1 qm set 100 --memory 4000000 > /dev/null 2>&1
-    soon 60 "*NOT every single node may fail (node1: *more than this node's memory and swap*" "a VM that no node can hold is found" admission
+    soon 60 "*VM 100 would not restart if node1 fails: *more than this node's memory and swap*" "a VM that no node can hold is found" admission
     on node1 qm set 100 --revert memory > /dev/null
 fi
 
 # The node stays in the ring for as long as that sends no large message. Corosync cannot be limited to this size.
 lab mtu node3 560
-soon 60 "admission [iN]*" "a node without a sound link takes the promise away" admission
+soon 60 "admission !(*survive*)" "a node without a sound link takes the promise away" admission
 echo "# $lab_said"
 lab heal > /dev/null
 within 120 lab_is_whole
@@ -79,14 +79,14 @@ for i in 2 3; do
     on "node$i" sh -c "qm stop 10$i; qm set 10$i --memory $mib && qm start 10$i" > /dev/null
 done
 on node1 qm set 100 --memory "$mib" > /dev/null
-soon 30 "*memory would be overcommitted (node1: *" "a pending change of memory counts" admission
+soon 30 "*could run out of memory if node1 fails: *" "a pending change of memory counts" admission
 on node1 sh -c 'ha-manager set 100 --state stopped' && within 90 guest_is_nowhere 100
 within 60 ha_says node1 'vm:100.*stopped'
-is "$(on node1 ha-manager set 100 --state started 2>&1)" "WARN: *memory would be overcommitted*" "starting it warns"
+is "$(on node1 ha-manager set 100 --state started 2>&1)" "WARN: *could run out of memory*" "starting it warns"
 within 60 ha_has_started node1 100
-soon 30 "admission any one node may fail, but memory would be overcommitted (node1: *" "a failover would overcommit" admission
-on node1 pvesh set /cluster/options --ha profile=steady,overcommit=0
-soon 30 "*NOT every single node may fail (node1: 1 would not run*GiB of memory left*" "or hold the VM, with overcommit=0" admission
+soon 30 "admission VMs could run out of memory if node1 fails: *" "a failover would overcommit" admission
+on node1 pvesh set /cluster/options --ha profile=steady,overcommit=0 --delete ha.tolerance
+soon 30 "*would not restart if node1 fails: *GiB of memory left*" "or hold the VM, with overcommit=0" admission
 
 lab power off node1 > /dev/null
 soon 90 "*waits for memory*" "after the power cut it is held, and says why" on node2 ha-manager explain 100

@@ -52,7 +52,7 @@ is "$(on node1 sh -c 'grep -h lock: /etc/pve/nodes/*/qemu-server/100.conf')" "" 
 all_up; ok "node3 is back"
 
 # --- policy migrate, and nobody stays -------------------------------------------------------------
-on node1 pvesh set /cluster/options --ha shutdown_policy=migrate
+on node1 pvesh set /cluster/options --ha shutdown_policy=migrate --delete ha.tolerance,ha.profile
 within 60 runs && caught_up node2 node3
 at=$(lab_ms)
 all_down; ok "all are shut down at once, with policy migrate"

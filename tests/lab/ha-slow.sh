@@ -40,7 +40,7 @@ within 40 guest_runs_on 100 node1 node2; ok "nor does a disk stall"
 lab power on node3
 bring_back; ok "node3 has the VM again" || exit
 
-on node1 pvesh set /cluster/options --ha profile=steady,grace=600 && caught_up node2
+on node1 pvesh set /cluster/options --ha profile=steady,grace=600 --delete ha.tolerance && caught_up node2
 for node in node2 node3; do lab link down $node 0 && lab link down $node 1; done
 within 60 guest_is_suspended 101 node1; ok "an outage suspends the VMs"
 lab link up node2 0 && lab link up node2 1

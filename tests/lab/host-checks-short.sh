@@ -43,8 +43,7 @@ type_answers() { # PROMPT ANSWER…
 }
 on_terminal() { lab exec node1 -- script -qefc "pvecm setup --bridge 0 $*" /dev/null > "$screen"; }
 
-is "$(on node1 script -qc "pvecm doctor" /dev/null < /dev/null | tail -n 1)" "*/usr/share/doc/quorate/guide*" "on a terminal the doctor names the guide"
-is "$(on node1 pvecm doctor | tail -n 1)" "faults: *" "in a pipe it ends with the counts"
+is "$(on node1 pvecm doctor | tail -n 1)" "*/usr/share/doc/quorate/guide*" "the doctor names the guide"
 
 on node1 sh -ec 'cp /etc/shadow /run/shadow; sed "s/^\(root:[^:]*\):[^:]*:/\1:0:/" /run/shadow > /etc/shadow'
 is "$(on node1 pvecm setup --bridge 0 --dry-run 1 2>&1)" "*root has no password*" "a password that must be changed allows no login"

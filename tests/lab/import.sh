@@ -103,7 +103,7 @@ for file in user.cfg priv/shadow.cfg priv/tfa.cfg storage.cfg jobs.cfg replicati
     on node2 cmp $old/pve/$file /etc/pve/$file; ok "it has $file"
 done
 within 30 on node2 test -e /sys/class/net/desks; ok "and the vnet"
-is "$(on node2 cat /etc/pve/datacenter.cfg)" "keyboard: de*pve-compat: 1" "pve-compat is set"
+is "$(on node2 cat /etc/pve/datacenter.cfg)" "keyboard: de*" "the options are imported"
 quietly guide "108 --force" && on node1 sh -c 'grep -q precious /var/lib/vz/images/108/*'; ok "the VM from the system disk is restored"
 api() { on node1 curl -sk "https://10.77.0.2:8006/api2/json$1" "${@:2}"; }
 is "$(api /access/ticket -d username=ann@pve -d password=lab-only-word)" '*"ticket":*' "a user logs in with the old password"

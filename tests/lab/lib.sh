@@ -189,7 +189,7 @@ lab_up() { # NODES [options of up]
 }
 
 # lab_set_tolerance NODE: the long one. A test that forms its own cluster calls it before it uses HA.
-lab_set_tolerance() { [ "$lab_tolerance_s" = 0 ] || on "$1" pvesh set /cluster/options --ha "tolerance=$lab_tolerance_s"; }
+lab_set_tolerance() { [ "$lab_tolerance_s" = 0 ] || on "$1" pvesh set /cluster/options --ha "tolerance=$lab_tolerance_s" --delete ha.profile; }
 
 # What `make check-asan` is for: a daemon that ends so begins anew, and the test might not notice.
 lab_sanitized() {

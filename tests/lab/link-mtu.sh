@@ -30,7 +30,7 @@ lab power on node1 > /dev/null && within 120 lab_is_whole && home && within 60 i
 ok "all nodes are members with the limit"
 
 soon 60 "*node3: link 0 has an MTU of 1300 bytes instead of 1500*" "the fault is still reported" link_remarks node2
-soon 60 "*any one node may fail*" "admission counts on node3" on node2 ha-manager status
+soon 60 "*survive the loss of any one node*" "admission counts on node3" on node2 ha-manager status
 before=$(membership_changes node2)
 write_large_file node2 && write_large_file node3 && [ "$(membership_changes node2)" = "$before" ]
 ok "large updates pass"

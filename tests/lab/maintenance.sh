@@ -24,7 +24,7 @@ fastest() {
 }
 
 lab_up 3
-on node1 pvesh set /cluster/options --max_workers 3 --bwlimit migration=16000 --ha shutdown_policy=migrate
+on node1 pvesh set /cluster/options --max_workers 3 --bwlimit migration=16000 --ha shutdown_policy=migrate --delete ha.tolerance,ha.profile
 # shellcheck disable=SC2016 # for the hook
 on node1 sh -c 'mkdir -p /mnt/shared/snippets; echo "$1" > /mnt/shared/snippets/hook; chmod +x /mnt/shared/snippets/hook' \
     sh '#!/bin/sh

@@ -24,7 +24,7 @@ ok "three HA VMs write to their LUNs" || exit
 within 30 unmap 1 && within 30 lab_says io-error state 100 node3 && map 1 bbbb
 soon 30 "*VM 100 is paused*qm disk accept 100*" "the node notices one renumbering" run pvecm doctor
 is "$(n pvecm preflight maintenance node3)" "*VM 100 will stay on node3*qm disk accept 100*" "the preflight promises no migration"
-is "$(n ha-manager what-if --fail node3 | grep vm:100)" "*another disk*" "and what-if no recovery"
+is "$(n ha-manager what-if --fail node3 | grep 'VM 100 would not')" "*another disk*" "and what-if no recovery"
 is "$(on node3 qm migrate 100 node2 --online 1 2>&1)" "*another disk*" "a migration is refused"
 
 lab power off node3 && within 30 unmap 2 && map 2 dddd && within 30 unmap 3 && map 3 ffff

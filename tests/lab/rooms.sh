@@ -18,7 +18,7 @@ monotonic_ms() { python3 -c 'import time; print(int(time.monotonic() * 1000))'; 
 
 setup() { on "$1" pvecm setup --failure-domain "room-${room[$1]}" --bridge 0 --link1 none --yes 1 "${@:2}" 2>&1; }
 is "$(setup node1 --create rooms)" "*==> put this node into the failure domain 'room-a'*Console*" "pvecm setup labels the first node"
-on node1 pvesh set /cluster/options --ha profile=steady && on node1 pvesm add dir shared --path /mnt/shared --shared 1 --content images
+on node1 pvesh set /cluster/options --ha profile=steady --delete ha.tolerance && on node1 pvesm add dir shared --path /mnt/shared --shared 1 --content images
 for node in node2 node3 node4; do
     is "$(setup "$node" --join "$(on node1 pvecm token)")" "*==> put this node into the failure domain*Console*" "and $node, which joins"
 done

@@ -46,12 +46,12 @@ interrupt KILL "${create[@]}"
 within 120 on node1 sh -c '! test -e /sys/class/net/vmbr0 && ip -6 address show dev eth0 | grep -q fe80::'
 ok "after the rollback, the NIC has an IPv6 address again"
 output=$(setup "${create[@]}" --yes 1)
-is "$output" "*==> create the bridge*faults: 0*https://10.77.0.1:8006*--join*--join*exit 0" "a killed run is continued" || exit
+is "$output" "*==> create the bridge*==> pvecm doctor*https://10.77.0.1:8006*--join*--join*exit 0" "a killed run is continued" || exit
+isnt "$output" $'*\nfault  *' "the doctor finds no fault"
 mapfile -t tokens < <(awk '/^pvecm setup --join/ { print $4 }' <<< "$output")
 has_address node1 vmbr0 10.77.0.1/24; ok "the bridge has the address"
 same "$(on node1 cat /sys/class/net/{vmbr0,eth0}/address | uniq | wc -l) $(on node1 hostname -i)" "1 10.77.0.1" "and the NIC's MAC; the name resolves"
 before=$(state node1)
-is "$before" "*pve-compat: 1*" "the cluster has pve-compat"
 is "$(setup "${create[@]}" --yes 1)" "*nothing to do*pvecm token*--join TOKEN --zfs*exit 0" "a second run has no steps"
 is "$(setup node1 --yes 1)" "*pvecm token*exit 0" "a run without --create also says how to add a node"
 same "$(state node1)" "$before" "and changes nothing"

@@ -104,7 +104,7 @@ n qm stop 120 > /dev/null && n rm /etc/pve/priv/live-restore/120.json /var/lib/q
 is "$(run node1 qm start 120)" "*may be incomplete*qm unlock 120*" "without its record, as after an import, the start names the way out"
 n qm unlock 120 && n qm start 120 > /dev/null; ok "which works"
 
-n pvesh set /cluster/options --ha shutdown_policy=migrate && guest_create_idle node3 130 --virtio0 shared:0.02,format=raw > /dev/null &&
+n pvesh set /cluster/options --ha shutdown_policy=migrate --delete ha.tolerance,ha.profile && guest_create_idle node3 130 --virtio0 shared:0.02,format=raw > /dev/null &&
     n dd if=/dev/urandom of="$(path_of node3 130 virtio0)" bs=1M seek=1 count=16 conv=notrunc status=none &&
     n ha-manager add vm:130 && within 60 ha_has_started node3 130
 run node3 qm disk move 130 virtio0 local --bwlimit 16 > "$out" &

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 
 admission() { on node1 ha-manager status | grep "^admission"; }
-absorbs() { admission | grep -q "any one node may fail"; }
+absorbs() { admission | grep -q "survive the loss of any one node"; }
 is_member() { lab status --json | jq -e --arg node "$1" '.nodes[] | select(.node == $node) | .member and .quorate'; }
 has_log() { on "$1" grep -q "$2" /var/log/quorate/quorate-crmd.log; }
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# One verdict for commands and /metrics, plain sentences on a terminal, and accepted findings. verdict.sh BUILD [short]
+# One verdict for commands and /metrics, the same sentences for a terminal and a pipe, and accepted findings. verdict.sh BUILD [short]
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/notify-lib.sh
@@ -20,11 +20,16 @@ within 120 accept_warnings; ok "with the lab's warnings accepted, the cluster is
 soon 60 safe "/metrics of another node agrees" metric
 soon 60 "*Safe, apart from * accepted risks. The cluster survives the loss of any one node.?A failover takes up to * s." \
     "so does the status on a terminal" terminal ha-manager status
-is "$(on node1 ha-manager status)" "*admission any one node may fail, not any two*times node1: tolerance*" "a pipe gets the released lines"
+is "$(on node1 ha-manager status)" "quorum OK*admission *survive*lrm node1 (*lrm node2 (*" "a pipe gets the lines of Proxmox VE"
 
 guest_create_idle node1 100 --virtio0 local:0.01 > /dev/null && on node1 qm start 100 > /dev/null
 soon 60 "*VM 100 would not restart if node1 fails: it is not protected by HA*Run: ha-manager protect 100*at risk*" \
     "the doctor names an unprotected VM" terminal pvecm doctor
+prints_the_same() { diff <(terminal "$@") <(on node1 "$@" 2>&1); }
+for command in "pvecm doctor" "ha-manager safety" "ha-manager what-if --fail node2,node3" "ha-manager history"; do
+    # shellcheck disable=SC2086 # its words
+    within 60 prints_the_same $command; ok "$command prints the same to a pipe"
+done
 soon 60 at-risk "and /metrics follows" metric
 is "$(on node1 pvecm accept-finding vm-unprotected --reason ' ' 2>&1)" "*reason*must not be empty*" "accepting needs a reason"
 is "$(on node1 pvecm accept-finding vm-unprotected 0123456789 --reason x 2>&1; finding vm-unprotected .accepted)" \
@@ -35,7 +40,7 @@ on node1 pvecm accept-finding "$(finding vm-unprotected .id)" --reason 'a "test"
 is "$(on node1 pvecm verdict)" '*accepted * (vm-unprotected)*Accepted by root@pam on *: a "test" VM*' "a finding is accepted with its reason"
 
 soon 60 0 "all facts are known" verdict .unknown
-is "$(terminal ha-manager add vm:100)" "WARN: VM 100 would not restart if node1 fails: its disk is only on that node. Run: ha-manager protect 100" \
+is "$(on node1 ha-manager add vm:100 2>&1)" "WARN: VM 100 would not restart if node1 fails: its disk is only on that node. Run: ha-manager protect 100" \
     "a warning is one plain sentence"
 soon 60 "local-disk null" "the new finding is not accepted" finding vm-stays-down '"\(.cause) \(.accepted)"'
 soon 60 "!(*vm-unprotected*)" "the acceptance ends with its finding" on node1 cat /etc/pve/priv/accepted-findings.json
@@ -99,7 +104,7 @@ on node1 qm set 160 --virtio0 local:160/vm-160-disk-0.raw,backup=0 > /dev/null
 soon 60 "*contain no disk*" "so is a backup without disks" finding backup-without-disks "$of_160"
 on node1 qm destroy 160 --purge 1 > /dev/null && on node1 pvesm remove offsite
 within 120 accept_warnings; ok "the cluster is safe again"
-is "$(terminal ha-manager safety)" "The VMs under HA survive the loss of any one node." "safety is one sentence on a terminal"
+is "$(on node1 ha-manager safety)" "The VMs under HA survive the loss of any one node." "safety is one sentence"
 
 # --- stale facts
 schedd=$(daemon_pid node3 quorate-schedd)

@@ -103,7 +103,7 @@ is "$(lab history --overlaps 100)" "" "the guest never ran twice"
 # --- the witness away --------------------------------------------------------------------------
 lab power off node3
 during 5 both_write;                  ok "without the witness two nodes go on as they did"
-within 45 on node1 sh -c 'ha-manager status | grep -q "^admission.*NOT every single node may fail"'; ok "but neither may be lost now, says the manager ($took_ms ms)"
+within 45 on node1 sh -c 'ha-manager status | grep -q "^admission.*HA VMs would stop"'; ok "but neither may be lost now, says the manager ($took_ms ms)"
 lab power off node2
 within 20 refuses node1;              ok "both it and node2 away: no writes"
 lab power on node3

@@ -69,8 +69,8 @@ def as_admission(domain, cut):
             "unplaced": [{"sid": f"vm:{row['vmid']}"} for row in findings if "vmid" in row]}
     named = {row["sid"] for row in loss["unplaced"]}
     is_silent = loss["quorate"] and not any(f"vm:{vmid}" in named for vmid in cut.vms)
-    text = f"any VM of {LOST} would restart" if is_silent else "; ".join(row["text"] for row in findings)
-    return {"text": text, "one": {"losses": [loss]}}
+    text = f"The VMs survive the loss of {LOST}" if is_silent else "; ".join(row["text"] for row in findings)
+    return {"summary": text, "one": {"losses": [loss]}}
 
 
 def predict(run, cut, lost):
@@ -84,7 +84,7 @@ def predict(run, cut, lost):
     cut.asked = time.monotonic()
     cut.what_if = run.cluster.call(run.nodes[-1], "POST", "/cluster/ha/what-if", fail=f"domain:{LOST}")
     cut.admission = as_admission(next(row for row in domains if row["domain"] == LOST), cut)
-    world.log(f"what-if for {LOST}: {cut.what_if}; findings: {cut.admission['text']}")
+    world.log(f"what-if for {LOST}: {cut.what_if}; findings: {cut.admission['summary']}")
 
 
 def switch_power(run, nodes, state):

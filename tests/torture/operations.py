@@ -371,7 +371,8 @@ def change_replication(act):
     try:
         job = replication_job(act)
     except NotPossible:
-        act.change("POST /cluster/replication", id=f"{act.vm.vmid}-0", type="local", target=act.target, schedule=SCHEDULE)
+        act.change("POST /cluster/replication", id=f"{act.vm.vmid}-0", type="local", target=act.target, schedule=SCHEDULE,
+                   sync=0)
         return
     if act.dice.random() < 0.2:
         act.change("DELETE /cluster/replication/{id}", {"id": job})
@@ -384,7 +385,7 @@ def toggle_ha(act):
     sid = f"vm:{act.vm.vmid}"
     if any(row["sid"] == sid for row in act.get("/cluster/ha/resources")):
         act.expect(ha=False)
-        act.change("DELETE /cluster/ha/resources/{sid}", {"sid": sid})
+        act.change("DELETE /cluster/ha/resources/{sid}", {"sid": sid}, purge=1)
     else:
         act.expect(ha=True, power="running")
         act.ask(sid=sid, state="started")

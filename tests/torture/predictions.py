@@ -156,13 +156,13 @@ def what_if_errors(cut, runs):
 
 
 def admission_errors(cut, runs):
-    text = cut.admission["text"]
+    text = cut.admission["summary"]
     loss = next((loss for loss in cut.admission["one"]["losses"] if loss["nodes"] == [cut.node]), {})
     unplaced = [row["sid"] for row in loss.get("unplaced", [])]
     for vmid, run in runs.items():
         if run and (f"vm:{vmid}" in unplaced or not loss.get("quorate", True)):
             yield f"that VM {vmid} would not run ('{text}'), and it ran on {run.node}"
-        if not run and cut.vms[vmid] and text.startswith("any "):
+        if not run and cut.vms[vmid] and " survive " in text:
             yield f"'{text}', and VM {vmid} stayed down"
 
 
@@ -204,7 +204,7 @@ def record(world, cut, dice):
     cut.what_if, cut.admission = ask(world, cut.node, dice)
     if cut.what_if:
         stated = {key: cut.what_if.get(key) for key in ("quorate", "pending", "moves", "unplaced", "unknown", "time")}
-        world.log(f"what-if for {cut.node}: {stated}; admission: {cut.admission['text']}")
+        world.log(f"what-if for {cut.node}: {stated}; admission: {cut.admission['summary']}")
 
 
 def observe(world, cut):

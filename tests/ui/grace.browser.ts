@@ -12,7 +12,7 @@ function setLinks(node: string, state: 'up' | 'down'): void {
 }
 
 journey('the grace is shown with its time left, and is ended', async (it) => {
-    sh('pvesh set /cluster/options --ha profile=steady,grace=600');
+    sh('pvesh set /cluster/options --ha profile=steady,grace=600 --delete ha.tolerance');
     on('node3', 'sh', '-ec', 'qm create 100 --memory 32; ha-manager add vm:100');
     eventually('ha-manager status | grep -q "vm:100 (node3, started)"');
     for (const node of ['node2', 'node3']) setLinks(node, 'down');

@@ -91,10 +91,6 @@ test('sentences within sentences are retold, names and what is not known stay', 
     const cases = {
         'it runs on offline': 'er läuft auf offline',
         "chosen despite: rule 'a.b' prefers node2": "gewählt, trotz: Regel 'a.b' bevorzugt node2",
-        'with vm:100, NOT every single node may fail (node2: 1 would not run, such as vm:100: its rules leave no node)':
-            'mit vm:100: NICHT jeder Knoten darf ausfallen (node2: Ohne Platz: 1, etwa vm:100: seine Regeln lassen keinen Knoten übrig)',
-        'any one node may fail, not any two (a and b: no majority remains, so no HA VM keeps running); memory of 2 nodes is not known and not counted':
-            'jeder einzelne Knoten darf ausfallen, aber nicht beliebige zwei (a und b: Es bleibt keine Mehrheit, also läuft keine HA-VM weiter); Knoten, deren Arbeitsspeicher unbekannt ist und nicht zählt: 2',
         'VM 102 would not restart if node1 fails: its disk is only on that node':
             'VM 102 würde nicht neu starten, wenn node1 ausfällt: ihre Platte liegt nur auf diesem Knoten',
         'this and that, or $1': 'this and that, or $1',

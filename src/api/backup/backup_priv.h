@@ -33,5 +33,5 @@ void api_backup_put_option(JsonObject *row, const char *name, const char *value)
 /** api_backup_check_pool: whether @pool (nullable) exists. */
 bool api_backup_check_pool(ApiCall *call, const char *pool, GError **error);
 
-/** api_backup_find_job: blames the parameter `id` if jobs.cfg has no such job. */
+/** api_backup_find_job: Q_ERROR_NOT_FOUND if jobs.cfg has no such job. */
 QSection *api_backup_find_job(const QSectionConfig *config, const char *id, GError **error);

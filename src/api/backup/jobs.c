@@ -3,7 +3,6 @@
 #include "api/backup/backup_priv.h"
 #include "api/backup/config.h"
 #include "api/backup/follow_up.h"
-#include "api/compat.h"
 #include "api/inherit.h"
 #include "api/preflight/preflight.h"
 #include "api/qemu/qemu_priv.h"
@@ -173,20 +172,10 @@ api_backup_find_job(const QSectionConfig *config, const char *id, GError **error
     QSection *job = backup_jobs_find(config, id, NULL);
 
     if (job == NULL) {
-        api_blame(error, "id", "No such job '%s'", id);
+        /* Terraform recognizes a deleted job by status 500 and "does not exist". */
+        q_set_error(error, Q_ERROR_NOT_FOUND, "No such job '%s': it does not exist", id);
     }
     return job;
-}
-
-/* Terraform recognizes a deleted job by status 500 and "does not exist". */
-static const QSection *
-find_job_compat(ApiCall *call, const QSectionConfig *config, const char *id, GError **error)
-{
-    if (backup_jobs_find(config, id, NULL) == NULL && api_compat_is_on(call)) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "No such job '%s': it does not exist", id);
-        return NULL;
-    }
-    return api_backup_find_job(config, id, error);
 }
 
 static JsonNode *
@@ -195,7 +184,7 @@ read_run(ApiCall *call, const void *data, GError **error)
     const IdArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
-    const QSection *job = config != NULL ? find_job_compat(call, config, args->id, error) : NULL;
+    const QSection *job = config != NULL ? api_backup_find_job(config, args->id, error) : NULL;
 
     return job != NULL ? q_json_node_object(job_json(cfs, job)) : NULL;
 }
@@ -219,7 +208,7 @@ typedef struct {
     GHashTable *options;
     char **exclude_path;
     char *schedule, *starttime, *dow, *comment, *node, *config_dir, *config_storage;
-    bool enabled, repeat_missed, inherit;
+    bool enabled, repeat_missed;
     char **delete;
 } JobArgs;
 
@@ -254,9 +243,6 @@ static const ApiParam create_params[] = {
               .doc = "Name of the job, at most 50 characters; default: a UUID."),
     JOB_PARAMS,
     PARAM_DOW(.def = "mon,tue,wed,thu,fri,sat,sun"),
-    API_PARAM(JobArgs, inherit, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "With the cluster option pve-compat 2: take config-dir from the deleted job "
-                     "with this ID."),
     { 0 },
 };
 
@@ -672,24 +658,20 @@ static bool
 remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
     const IdArgs *args = data;
-    const QSection *job = find_job_compat(call, config, args->id, error);
+    const QSection *job = api_backup_find_job(config, args->id, error);
 
     if (job == NULL || !check_config_job(call, job, "delete", error)) {
         return false;
     }
     bool has_archives = q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL;
-    bool keeps = has_archives && api_compat_keeps_replaced(call);
     CfsClient *cfs = api_cfs(call, NULL);
-    if (keeps ? !retained_store(cfs, RETAINED_BACKUP_JOBS, job, error)
-              : !retained_forget(cfs, RETAINED_BACKUP_JOBS, args->id, error)) {
+    if (has_archives ? !retained_store(cfs, RETAINED_BACKUP_JOBS, job, error)
+                     : !retained_forget(cfs, RETAINED_BACKUP_JOBS, args->id, error)) {
         return false;
     }
     if (has_archives) {
-        api_caution(
-            call, keeps ? "this job backed up the cluster's configuration; only a new job with its "
-                          "ID keeps the option '" BACKUP_CONFIG_DIR "'"
-                        : "this job backed up the cluster's configuration; a job that replaces it "
-                          "needs the option '" BACKUP_CONFIG_DIR "' again");
+        api_caution(call, "this job backed up the cluster's configuration; only a new job with its "
+                          "ID keeps the option '" BACKUP_CONFIG_DIR "'");
     }
     return q_section_config_remove(config, args->id);
 }

@@ -57,28 +57,6 @@ report_unknown_options(const ImportSource *source, ImportReport *report)
     }
 }
 
-/* The imported cluster's clients expect Proxmox VE's behaviour. If the source has no options,
- * those of this cluster stay. */
-static void
-set_pve_compat(CfsClient *cfs, ImportSource *source, ImportReport *report)
-{
-    g_autofree char *theirs = import_source_text(source, DATACENTER_FILE);
-    g_autofree char *ours = theirs == NULL ? datacenter_text(cfs) : NULL;
-    g_autoptr(GString) text = g_string_new(theirs != NULL ? theirs : ours);
-    g_autofree char *value = q_text_option(text->str, "pve-compat");
-
-    if (value != NULL || source->manifest != NULL) {
-        return;
-    }
-    if (text->len > 0 && !g_str_has_suffix(text->str, "\n")) {
-        g_string_append_c(text, '\n');
-    }
-    g_string_append(text, "pve-compat: 1\n");
-    import_source_set(source, DATACENTER_FILE, text->str);
-    import_report_add(report, IMPORT_CHANGES, DATACENTER_FILE,
-                      "gets 'pve-compat: 1', so that the API behaves as on Proxmox VE");
-}
-
 static char *
 import_from(ApiCall *call, const ImportArgs *args, GError **error)
 {
@@ -100,7 +78,6 @@ import_from(ApiCall *call, const ImportArgs *args, GError **error)
         && !import_report_replaced(cfs, source, report, error)) {
         return NULL;
     }
-    set_pve_compat(cfs, source, report);
     g_autofree char *text = import_report_text(report);
     if (args->dry_run) {
         return obstacle != NULL

@@ -1,6 +1,5 @@
 #include "api/cluster/options.h"
 #include <string.h>
-#include "api/compat.h"
 #include "base/property_string.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/datacenter_merge.h"
@@ -12,7 +11,6 @@ describe(size_t n, ApiParam *param)
         [DATACENTER_STRING] = API_STRING, [DATACENTER_PROPERTIES] = API_TEXT,
         [DATACENTER_ENUM] = API_ENUM,     [DATACENTER_INTEGER] = API_INTEGER,
         [DATACENTER_NUMBER] = API_NUMBER, [DATACENTER_BOOLEAN] = API_BOOLEAN,
-        [DATACENTER_LEVEL] = API_INTEGER,
     };
     const DatacenterOption *option = datacenter_option_at(n);
 
@@ -24,8 +22,7 @@ describe(size_t n, ApiParam *param)
                          .optional = true,
                          .doc = option->doc,
                          .def = option->def,
-                         .was_boolean = option->kind == DATACENTER_LEVEL,
-                         .has_min = option->min > 0 || option->kind == DATACENTER_LEVEL,
+                         .has_min = option->min > 0,
                          .min = option->min,
                          .has_max = option->max > 0,
                          .max = option->max,
@@ -158,27 +155,26 @@ is_set(GHashTable *changed, const char *name)
     return parsed != NULL && q_property_get(parsed, parts[1], NULL) != NULL;
 }
 
+/* Terraform deletes an option when it has no value for the keys that it knows. */
+static bool
+is_client(const ApiCall *call)
+{
+    return call->caller == API_CALLER_CLIENT;
+}
+
 /* @before: (nullable): the file before the change */
 static void
 report_kept(ApiCall *call, const OptionArgs *args, const char *before)
 {
     g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
 
-    /* A command keeps nothing, which may surprise a script for an earlier release. */
-    if (!api_is_http(call) && args->delete != NULL) {
-        return;
-    }
-    g_hash_table_unref(datacenter_merge(before, args->options, args->delete, true, kept));
+    g_hash_table_unref(
+        datacenter_merge(before, args->options, args->delete, is_client(call), kept));
     if (kept->len > 0) {
         g_ptr_array_add(kept, NULL);
         g_autofree char *names = g_strjoinv(",", (char **)kept->pdata);
-        g_autofree char *text =
-            api_is_http(call)
-                ? g_strdup_printf("pve-compat has kept the keys that the request does not name; "
-                                  "reset them with --delete %s",
-                                  names)
-                : g_strdup_printf("the command has reset the keys that it does not name: %s",
-                                  names);
+        g_autofree char *text = g_strdup_printf(
+            "the keys that the request does not name are kept; reset them with --delete %s", names);
         api_caution(call, text);
     }
 }
@@ -224,7 +220,7 @@ set_run(ApiCall *call, const void *data, GError **error)
         confine != NULL
         || (args->delete != NULL && g_strv_contains((const char *const *)args->delete, "confine"));
     if (cfs == NULL || (changes_confine && !api_options_check_confine(call, before, confine, error))
-        || !datacenter_update(cfs, args->options, args->delete, api_is_http(call), error)) {
+        || !datacenter_update(cfs, args->options, args->delete, is_client(call), error)) {
         return NULL;
     }
     report_no_effect(call, args->options);

@@ -150,5 +150,5 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(FirewallLockout, firewall_lockout_free)
 
 /* status.c */
 JsonArray *firewall_status_rows(ApiCall *call, GError **error);
-/** firewall_add_counters: adds `packets` and `bytes` to each of @rules, by its `line` */
-void firewall_add_counters(const FirewallFile *file, JsonArray *rules);
+/** firewall_add_counters: adds `packets` and `bytes` to @rules, the rows of @section */
+void firewall_add_counters(const FirewallFile *file, const FwSection *section, JsonArray *rules);

@@ -1,7 +1,6 @@
 /* The rules of the cluster, a security group, a node, a VM or a vnet. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
-#include "api/compat.h"
 #include "base/property_string.h"
 #include "firewall/core/names.h"
 #include "firewall/core/resolve.h"
@@ -76,7 +75,6 @@ rule_row(const FirewallFile *file, const FwSection *rules, guint position, const
     FwField field;
 
     json_object_set_int_member(row, "pos", position);
-    json_object_set_int_member(row, "line", item->line);
     json_object_set_int_member(row, "enable", !item->negated);
     for (field = 0; field < FW_FIELDS; field++) {
         const char *word = item->words->fields[field];
@@ -110,7 +108,7 @@ list_run(ApiCall *call, const void *data, GError **error)
         json_array_add_object_element(rows, rule_row(file, rules, i, digest));
     }
     if (args->counters) {
-        firewall_add_counters(file, rows);
+        firewall_add_counters(file, rules, rows);
     }
     return q_json_node_array(rows);
 }
@@ -268,12 +266,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (line == NULL) {
         return NULL;
     }
-    bool ignores_pos = args->pos > 0 && api_compat_is_on(call);
-    if (ignores_pos) {
-        api_caution(
-            call, "pos: is ignored with pve-compat, so the rule comes first; move it with moveto");
-    }
-    insert_rule(file, rules, ignores_pos ? 0 : args->pos, line);
+    insert_rule(file, rules, args->pos, line);
     return commit_rules(file, error);
 }
 
@@ -332,7 +325,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 
 /* clang-format off */
 static const ApiColumn rule_columns[] = {
-    { "pos", API_INTEGER, false, "Position, from 0. With the cluster option pve-compat, a string if one rule is read." },
+    { "pos", API_INTEGER, false, "Position, from 0. A string if one rule is read." },
     { "enable", API_INTEGER, true, "0 if the rule is disabled." },
     { "type", API_STRING, false, "in, out, forward or group." },
     { "action", API_STRING, false, "ACCEPT, DROP, REJECT, or the name of a security group." },
@@ -349,7 +342,6 @@ static const ApiColumn rule_columns[] = {
     COMMENT_COLUMN,
     { "packets", API_INTEGER, true, "With counters=1: packets that the rule has matched." },
     { "bytes", API_INTEGER, true, "With counters=1: their size." },
-    { "line", API_INTEGER, true, "Line in the file. Absent with the cluster option pve-compat." },
     { "text", API_STRING, true, "Of a broken rule: its text." },
     ERRORS_COLUMN,
     DIGEST_COLUMN,
@@ -386,7 +378,7 @@ static const ApiColumn rule_columns[] = {
                 API_PARAM(FirewallArgs, counters, API_BOOLEAN, .optional = true,                   \
                           .doc = "Add the packets and bytes that each rule has matched."),),       \
     WRITE_METHOD(PLACE, API_POST, list, "Add a rule.", create_run, __VA_ARGS__ RULE_PARAMS         \
-                 POSITION(pos, "Position of the new rule. Without it, or with the cluster option pve-compat, the rule comes first.")),     \
+                 POSITION(pos, "Position of the new rule. Without it, the rule comes first.")),                                             \
     READ_METHOD(PLACE, list "/{pos}", "Read a rule.", API_OBJECT, rule_columns, read_run,          \
                 __VA_ARGS__ RULE_POSITION),                                                        \
     WRITE_METHOD(PLACE, API_PUT, list "/{pos}", "Change or move a rule.", update_run,              \

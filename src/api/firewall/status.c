@@ -217,7 +217,8 @@ static const ApiMethod counters = {
 };
 
 static void
-add_counters_of(const FirewallFile *file, const char *node, JsonArray *rules)
+add_counters_of(const FirewallFile *file, const FwSection *section, const char *node,
+                JsonArray *rules)
 {
     g_autofree char *path = g_strdup_printf("/nodes/%s/firewall/counters", node);
     g_autoptr(JsonObject) parameters = json_object_new();
@@ -234,7 +235,7 @@ add_counters_of(const FirewallFile *file, const char *node, JsonArray *rules)
     for (guint i = 0; i < json_array_get_length(rules); i++) {
         JsonObject *rule = json_array_get_object_element(rules, i);
         g_autofree char *origin =
-            g_strdup_printf("%s:%" G_GINT64_FORMAT, file->path, q_json_int(rule, "line", 0));
+            g_strdup_printf("%s:%d", file->path, (int)fw_section_item(section, i)->line);
         JsonArray *count = q_json_array(json_node_get_object(response), origin);
         static const char *const members[] = { "packets", "bytes" };
 
@@ -248,7 +249,7 @@ add_counters_of(const FirewallFile *file, const char *node, JsonArray *rules)
 }
 
 void
-firewall_add_counters(const FirewallFile *file, JsonArray *rules)
+firewall_add_counters(const FirewallFile *file, const FwSection *section, JsonArray *rules)
 {
     const FwSource *source = fw_inputs_source(file->inputs, file->path);
 
@@ -262,7 +263,7 @@ firewall_add_counters(const FirewallFile *file, JsonArray *rules)
         bool concerned = file->args->node == NULL || strcmp(file->args->node, name->data) == 0;
 
         if (concerned && q_json_bool(q_json_object(nodes, name->data), "online", false)) {
-            add_counters_of(file, name->data, rules);
+            add_counters_of(file, section, name->data, rules);
         }
     }
 }

@@ -484,8 +484,7 @@ ha_preview_rules(const char *rules_text, GError **error)
 /* ------------------------------------------------------------------ admission */
 
 static const ApiColumn safety_columns[] = {
-    { "text", API_STRING, .doc = "Summary in one sentence." },
-    { "summary", API_STRING, .doc = "The same in plain words." },
+    { "summary", API_STRING, .doc = "The result in one sentence." },
     { "quorate", API_BOOLEAN, .doc = "The cluster has quorum." },
     { "disarmed", API_BOOLEAN, .doc = "HA is disarmed." },
     { "one", API_ANY,
@@ -540,33 +539,29 @@ const ApiMethod api_ha_safety = {
 
 /* The verdict lists the rest. */
 static void
-caution_with_first(ApiCall *call, const char *text, JsonArray *statements)
+caution_with_first(ApiCall *call, JsonArray *statements)
 {
     enum { STATEMENTS_MAX = 3 };
 
-    while (json_array_get_length(statements) > STATEMENTS_MAX) {
-        json_array_remove_element(statements, json_array_get_length(statements) - 1);
+    for (guint i = 0; i < MIN(json_array_get_length(statements), STATEMENTS_MAX); i++) {
+        api_caution_with(call, json_array_get_object_element(statements, i));
     }
-    api_caution_with(call, text, statements);
 }
 
-/* @world: as it is with @what */
+/* @world: as it is after the change */
 static void
-warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTiming *timing,
-             const char *what)
+warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTiming *timing)
 {
     g_autoptr(JsonObject) after = ha_admission(world, timing);
     g_autoptr(JsonArray) changes = ha_admission_changes(before, after, "one");
     bool is_less = ha_admission_tolerates(after, true) < ha_admission_tolerates(before, true)
                    || ha_admission_tolerates(after, false) < ha_admission_tolerates(before, false);
-    g_autofree char *text =
-        is_less ? g_strdup_printf("with %s, %s", what, q_json_string(after, "text", "")) : NULL;
 
     if (is_less && json_array_get_length(changes) == 0) {
         json_array_unref(changes);
         changes = ha_admission_changes(before, after, "two");
     }
-    caution_with_first(call, text, changes);
+    caution_with_first(call, changes);
 }
 
 /* The snapshot does not tell where a VM can go that is no resource yet. */
@@ -605,7 +600,7 @@ ha_warn_admission(ApiCall *call, const char *sid)
         && !world->witness) {
         g_autoptr(JsonArray) statements = ha_admission_statements(before, "one");
 
-        caution_with_first(call, q_json_string(before, "text", ""), statements);
+        caution_with_first(call, statements);
     }
     add_fitness(call, config);
     /* Its LRM will protect it in a moment, if it can. */
@@ -616,7 +611,7 @@ ha_warn_admission(ApiCall *call, const char *sid)
     config->state = HA_REQUEST_STARTED;
     g_hash_table_insert(world->status->services, g_strdup(sid),
                         ha_service_new(sid, HA_STATE_STARTED, config->node));
-    warn_if_less(call, before, world, &timing, sid);
+    warn_if_less(call, before, world, &timing);
 }
 
 void
@@ -631,7 +626,7 @@ ha_warn_admission_of_rules(ApiCall *call, const char *rules_text)
     g_autoptr(JsonObject) before = ha_admission(world, &timing);
     g_free(world->rules_text);
     world->rules_text = g_strdup(rules_text);
-    warn_if_less(call, before, world, &timing, "this rule");
+    warn_if_less(call, before, world, &timing);
 }
 
 const ApiMethod *const api_ha_insight_methods[] = { &api_ha_explain, &api_ha_what_if,

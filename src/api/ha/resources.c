@@ -1,5 +1,4 @@
 #include <string.h>
-#include "api/compat.h"
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
@@ -38,7 +37,6 @@ typedef struct {
     char **delete;
     char *digest;
     bool purge;
-    bool inherit;
 } ResourceArgs;
 
 #define PARAM_SID                                                                                  \
@@ -190,7 +188,9 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
     g_autoptr(GError) cause = NULL;
 
     return ha_order_check_depends(configs, sid, config->depends, &cause)
-           || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
+           || api_blame(error, "depends",
+                        "as the deleted resource had it: %s; give another value, or an empty one",
+                        cause->message);
 }
 
 /* One line, as a value in a section file has to be. */
@@ -316,7 +316,6 @@ static const ApiParam create_params[] = {
     API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
               .doc = "Resource type."),
     PARAMS_SETTINGS,
-    API_PARAM_INHERIT(ResourceArgs),
     { 0 },
 };
 
@@ -619,9 +618,9 @@ const ApiMethod api_ha_resource_update = {
 
 static const ApiParam delete_params[] = {
     PARAM_SID,
-    API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Also remove it from rules, and delete rules that become empty. With the "
-                     "cluster option pve-compat 2, the default of API requests is 0."),
+    API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true,
+              .doc = "Also remove it from rules, and delete rules that become empty. The default "
+                     "is 1 for ha-manager and the web console, else 0."),
     { 0 },
 };
 
@@ -644,7 +643,10 @@ delete_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL) {
         return NULL;
     }
-    bool purge = api_given(call, "purge") ? args->purge : !api_compat_keeps_replaced(call);
+    /* Terraform replaces a resource by deleting it, and does not send its rules again. */
+    bool purge = api_given(call, "purge")
+                     ? args->purge
+                     : call->caller == API_CALLER_COMMAND || call->caller == API_CALLER_CONSOLE;
     if (!retain_settings(call, cfs, sid, error) || !ha_forget_resource(cfs, sid, purge, error)) {
         q_prefix_error(error, "cannot delete service '%s': ", sid); /* clients match on it */
         return NULL;

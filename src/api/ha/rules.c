@@ -1,5 +1,4 @@
 #include <string.h>
-#include "api/compat.h"
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
@@ -163,7 +162,7 @@ check_resources(CfsClient *cfs, const HaRule *rule, const char *kept, GError **e
 }
 
 /* The rule alone, and with the others. A new conflict always includes the rule that was changed.
- * @previous: its resources before the change; with pve-compat 2, deleted ones may stay */
+ * @previous: its resources before the change; deleted ones may stay */
 static bool
 check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSection *section,
            const char *previous, GError **error)
@@ -181,7 +180,7 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
                                        "the option 'strict 0' of a keep-separate rule", error))
         && (!rule->avoids || !api_given(call, "affinity")
             || cluster_version_require(cfs, HA_RULE_AVOID_SINCE, "a rule that avoids nodes", error))
-        && check_resources(cfs, rule, api_compat_level(call) >= 2 ? previous : "", error);
+        && check_resources(cfs, rule, previous, error);
     ha_rule_free(rule);
     g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {

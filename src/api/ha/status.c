@@ -506,8 +506,8 @@ add_admission(View *view, JsonArray *rows)
     g_autoptr(JsonObject) answer = ha_admission_now(&error);
     g_autofree char *text =
         answer != NULL
-            ? g_strdup(q_json_string(answer, "text", ""))
-            : g_strdup_printf("it is UNKNOWN whether a failure is tolerated (%s)", error->message);
+            ? g_strdup(q_json_string(answer, "summary", ""))
+            : g_strdup_printf("It is unknown whether a failover would work: %s", error->message);
     json_object_set_string_member(new_row(rows, "admission", "admission", view->call->node),
                                   "status", text);
 }

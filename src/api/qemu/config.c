@@ -1,6 +1,5 @@
 #include <string.h>
 #include "api/await.h"
-#include "api/compat.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
@@ -288,7 +287,7 @@ delete_keys(Setting *setting, GError **error)
                 return api_blame(error, "delete", "unknown option '%s'", names[i]);
             }
             /* Some clients take a task that ends with warnings for failed. */
-            if (!setting->call->is_task || !api_compat_is_on(setting->call)) {
+            if (!setting->call->is_task) {
                 api_warn(setting->call, "'%s' is not set", names[i]);
             }
         } else if (!delete_key(setting, names[i], error)) {
@@ -329,7 +328,7 @@ unset_key(Setting *setting, const char *name, GError **error)
         return true;
     }
     /* Some clients take a task that ends with warnings for failed. */
-    if (setting->call->is_task && api_is_http(setting->call)) {
+    if (setting->call->is_task && setting->call->caller == API_CALLER_CLIENT) {
         api_log(setting->call, "%s", text);
     } else {
         api_caution(setting->call, text);
@@ -414,8 +413,7 @@ pin_machine(Setting *setting, GError **error)
     return true;
 }
 
-/* Without a version, a Windows VM can fall back to the hardware of QEMU 5.1. A script may
- * compare what it reads with what it has set, so it gets the version only from pve-compat 2 on. */
+/* Without a version, a Windows VM can fall back to the hardware of QEMU 5.1. */
 static void
 keep_machine_version(Setting *setting)
 {
@@ -429,7 +427,7 @@ keep_machine_version(Setting *setting)
     if (kept == NULL || guest_windows_version(guest_get(section, "ostype")) == 0) {
         return;
     }
-    if (wanted != NULL && machine != NULL && api_compat_level(setting->call) >= 2) {
+    if (wanted != NULL && machine != NULL) {
         guest_change_set(setting->file->config, "machine", kept, &setting->change);
         return;
     }
@@ -521,8 +519,7 @@ check_boot_devices(const Setting *setting, const GuestSection *wanted, GError **
     }
     /* Terraform resends the order that the VM was created with. */
     g_autoptr(GuestConfig) stored = guest_config_parse(setting->file->text);
-    return (g_strcmp0(boot, guest_get(guest_config_main(stored), "boot")) == 0
-            && api_compat_is_on(setting->call))
+    return g_strcmp0(boot, guest_get(guest_config_main(stored), "boot")) == 0
            || qemu_blame(setting->call, error, "boot", cause->message);
 }
 

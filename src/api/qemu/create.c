@@ -1,6 +1,5 @@
 #include "api/backup/restore.h"
 #include "api/call.h"
-#include "api/compat.h"
 #include "api/files.h"
 #include "api/ha/protect.h"
 #include "api/qemu/qemu_priv.h"
@@ -209,8 +208,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     /* A job's first run begins at once, and would fail during a later start by the LRM. */
     bool start_here =
         args->start && (!args->ha_managed || args->replicate_to != NULL || args->ha_protect);
-    VmCreate create = { args->vmid, args->keys, args->pool, start_here,
-                        .base_images = api_compat_level(call) >= 2 };
+    VmCreate create = { args->vmid, args->keys, args->pool, start_here };
     ApiRestore restore = restore_of(args);
     const char *hook = g_hash_table_lookup(args->keys, "hookscript");
 

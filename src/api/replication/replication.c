@@ -1,6 +1,5 @@
 #include "api/replication/methods.h"
 #include <string.h>
-#include "api/compat.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
 #include "api/preflight/preflight.h"
@@ -40,7 +39,7 @@ typedef struct {
     int64_t sync_timeout;
     char **delete;
     char *digest;
-    bool keep, force, inherit;
+    bool keep, force;
 } JobArgs;
 
 static bool
@@ -125,15 +124,14 @@ check_may(ApiCall *call, const char *id, const char *privilege, GError **error)
 }
 
 static QSection *
-find_job(ApiCall *call, const HaSections *jobs, const char *given, GError **error)
+find_job(const HaSections *jobs, const char *given, GError **error)
 {
     g_autofree char *id = replication_id_parse(given, NULL, NULL);
     QSection *section = q_section_config_find(jobs->config, id);
 
     if (section == NULL) {
         /* Terraform recognizes a deleted job by "does not exist". */
-        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'%s", id,
-                    api_compat_is_on(call) ? ": it does not exist" : "");
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s': it does not exist", id);
     }
     return section;
 }
@@ -235,7 +233,7 @@ read_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
     return section != NULL ? q_json_node_object(job_json(section, jobs->digest)) : NULL;
 }
 
@@ -501,7 +499,6 @@ static const ApiParam create_params[] = {
               .doc = "Between nodes of this cluster."),
     API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Target node."),
     PARAMS_SETTINGS,
-    API_PARAM_INHERIT(JobArgs),
     { 0 },
 };
 
@@ -554,7 +551,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
         || !check_sync(jobs, args, error)
         || (args->remove_job != NULL && !check_removal(call, section, false, error))
@@ -610,7 +607,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     }
     api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
     if (section == NULL || !check_removal(call, section, args->force, error)) {
         return NULL;
     }

@@ -1,6 +1,5 @@
 #include <string.h>
 #include "api/await.h"
-#include "api/compat.h"
 #include "api/files.h"
 #include "api/replication/removal.h"
 #include "api/storage/adopt.h"
@@ -336,9 +335,9 @@ static const ApiColumn content_columns[] = {
 
 /* Clients of Proxmox VE compare the size of an image to import with that of its download. */
 static bool
-adjust_size(ApiCall *call, StorageSet *set, StorageVolume *volume, GError **error)
+adjust_size(StorageSet *set, StorageVolume *volume, GError **error)
 {
-    return strcmp(volume->content, "import") != 0 || !api_compat_is_on(call)
+    return strcmp(volume->content, "import") != 0
            || storage_upload_size(set, volume->volid, &volume->size_bytes, error);
 }
 
@@ -403,7 +402,7 @@ content_run(ApiCall *call, const void *data, GError **error)
     for (guint i = volumes->len; i-- > 0;) {
         g_autoptr(GError) cause = NULL;
 
-        if (adjust_size(call, set, volumes->pdata[i], &cause)) {
+        if (adjust_size(set, volumes->pdata[i], &cause)) {
             continue;
         }
         if (!g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
@@ -613,7 +612,7 @@ volume_run(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *path =
         volume != NULL ? storage_path(set, volid, NULL, NULL, NULL, error) : NULL;
-    if (path == NULL || !adjust_size(call, set, volume, error)) {
+    if (path == NULL || !adjust_size(set, volume, error)) {
         return NULL;
     }
     JsonObject *answer = volume_json(volume);

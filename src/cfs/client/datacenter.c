@@ -81,9 +81,6 @@ option_value(const char *key, const char *text)
     if (strcmp(key, "migration_max_downtime") == 0) {
         return json_node_init_double(json_node_alloc(), g_ascii_strtod(text, NULL));
     }
-    if (strcmp(key, "pve-compat") == 0) {
-        return q_json_node_int(datacenter_level(key, text));
-    }
     if (strcmp(key, "migration_unsecure") == 0 && q_parse_bool(text, &yes)) {
         return q_json_node_int(yes);
     }

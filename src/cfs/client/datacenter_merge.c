@@ -121,17 +121,6 @@ keep_our_keys(GHashTable *changes, const char *text, const char *option, const c
     }
 }
 
-/* After the change: a request that turns the option off replaces whole values. */
-static bool
-is_compatible(GHashTable *changes, const char *text)
-{
-    g_autofree char *value = g_hash_table_contains(changes, "pve-compat")
-                                 ? g_strdup(g_hash_table_lookup(changes, "pve-compat"))
-                                 : datacenter_value(text, "pve-compat");
-
-    return datacenter_level("pve-compat", value) > 0;
-}
-
 GHashTable *
 datacenter_merge(const char *text, GHashTable *options, char **delete, bool may_keep,
                  GPtrArray *kept)
@@ -149,11 +138,10 @@ datacenter_merge(const char *text, GHashTable *options, char **delete, bool may_
     while (g_hash_table_iter_next(&iter, &name, &value)) {
         g_hash_table_insert(changes, g_strdup(name), g_strdup(value));
     }
-    for (size_t i = 0; may_keep && is_compatible(changes, text) && i < G_N_ELEMENTS(proxmox_keys);
-         i++) {
+    for (size_t i = 0; i < G_N_ELEMENTS(proxmox_keys); i++) {
         const char *option = proxmox_keys[i].option;
 
-        if (g_hash_table_contains(changes, option)) {
+        if (g_hash_table_contains(options, option) || (may_keep && is_listed(delete, option))) {
             keep_our_keys(changes, text, option, proxmox_keys[i].keys, delete, kept);
         }
     }

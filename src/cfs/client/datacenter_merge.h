@@ -11,11 +11,10 @@ bool datacenter_is_key(const char *name);
  * @text: (nullable): the file before the change
  * @options: name to text, the options that a request sets
  * @delete: (nullable): the options, or single keys as "OPTION.KEY", that it deletes
- * @may_keep: the request is an HTTP client's; a command always replaces whole values
- * @kept: (nullable): gets "OPTION.KEY" for each key that stays only because of pve-compat
+ * @may_keep: the deletion of an option keeps those keys too
+ * @kept: (nullable): gets "OPTION.KEY" for each key that is kept
  *
- * With pve-compat, a request that replaces or deletes an option keeps the keys that Proxmox VE does
- * not have, unless it names them.
+ * A request that sets an option keeps the keys that Proxmox VE does not have, unless it names them.
  *
  * Returns: (transfer full): name to text, the options to write; NULL as a text removes the option
  */

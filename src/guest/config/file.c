@@ -37,14 +37,14 @@ static void
 complain_missing(CfsClient *cfs, const GuestFile *file, GError **error)
 {
     g_autofree char *node = guest_find_node(cfs, file->vmid, NULL);
-    g_autofree char *where = node != NULL && strcmp(node, file->node) != 0
-                                 ? g_strdup_printf(": VM %u is on node '%s'", file->vmid, node)
-                                 : g_strdup("");
 
-    q_set_error(error, Q_ERROR_NOT_FOUND, "Configuration file '%s' does not exist%s", file->path,
-                where);
-    if (*where != '\0') {
-        q_error_add_reason(error, Q_REASON_VM_ELSEWHERE);
+    /* Terraform takes "does not exist" for a deletion, also if the VM has just migrated. */
+    if (node != NULL && strcmp(node, file->node) != 0) {
+        q_set_error(error, Q_ERROR_NOT_FOUND,
+                    "Configuration file '%s' is not on this node: VM %u is on node '%s'",
+                    file->path, file->vmid, node);
+    } else {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "Configuration file '%s' does not exist", file->path);
     }
     if (error != NULL) {
         q_error_set_http_status(*error, 500); /* clients match on it */

@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "cfs/client/conversion.h"
 #include "cfs/client/read_optional.h"
+#include "ops/conversion/options.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */
@@ -10,6 +11,7 @@ typedef struct {
 } ConversionRow;
 
 static const ConversionRow rows[] = {
+    { "pve-compat", conversion_remove_compat },
     {},
 };
 

@@ -213,12 +213,11 @@ write_job(Ops *ops, const HaProtect *options, const ProtectJob *job, GError **er
     if (job->create) {
         json_object_set_string_member(parameters, "type", "local");
         json_object_set_string_member(parameters, "target", job->target);
-        json_object_set_int_member(parameters, "inherit", 0);
     }
     q_json_set_optional(parameters, "schedule",
                         job->create || job->reschedule ? schedule_of(options) : NULL);
     q_json_set_optional(parameters, "disable", job->enable ? "0" : NULL);
-    q_json_set_optional(parameters, "sync", job->make_sync ? "1" : NULL);
+    q_json_set_optional(parameters, "sync", job->make_sync ? "1" : job->create ? "0" : NULL);
     return json_object_get_size(parameters) == 1
            || options->change(ops->data, job->create, path, parameters, error);
 }
@@ -363,7 +362,6 @@ write_resource(Ops *ops, const HaProtect *options, const HaConfig *config, GErro
     }
     json_object_set_string_member(parameters, "state", state);
     q_json_set_optional(parameters, "storage-loss", options->storage_loss);
-    q_json_set_optional(parameters, "inherit", config->unmanaged ? "0" : NULL);
     return options->change(ops->data, config->unmanaged, path, parameters, error);
 }
 

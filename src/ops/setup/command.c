@@ -109,11 +109,6 @@ complete_options(Setup *setup, GError **error)
         return q_error_blame(error, "create",
                              "expected at most 15 letters, digits and inner hyphens");
     }
-    if (options->create == NULL && setup->host->is_given(setup->data, "pve-compat")) {
-        return q_error_blame(
-            error, "pve-compat",
-            "is only for a new cluster; otherwise run: pvesh set /cluster/options --pve-compat N");
-    }
     if (options->zfs != NULL
         && (*options->zfs == NULL || g_strv_length(options->zfs) > SETUP_DISKS_MAX)) {
         return q_error_blame(error, "zfs", "expected 1 to %d disks", SETUP_DISKS_MAX);
@@ -138,15 +133,6 @@ update_plan(Setup *setup, GError **error)
     }
     if (previous == NULL) {
         setup_log_watchdogs(setup);
-    }
-    if (previous == NULL && plan->steps[SETUP_STEP_CLUSTER] != NULL && setup->options.create != NULL
-        && !setup->host->is_given(setup->data, "pve-compat")) {
-        ops_log(setup->ops, "hint: if Terraform will manage this cluster, add --pve-compat 2");
-    }
-    if (previous == NULL && setup->facts.unpinned_nics != NULL && !is_interactive(setup)
-        && !setup->host->is_given(setup->data, "pin-nics")) {
-        ops_log(setup->ops, "hint: a new kernel or card can rename %s; --pin-nics 1 prevents that",
-                setup->facts.unpinned_nics);
     }
     for (guint i = 0; previous == NULL && i < plan->skipped->len; i++) {
         ops_log(setup->ops, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
@@ -267,24 +253,6 @@ offer_admin(Setup *setup)
     }
 }
 
-static void
-offer_pinning(Setup *setup)
-{
-    const char *names = setup->facts.unpinned_nics;
-    g_autoptr(GError) error = NULL;
-
-    if (!is_interactive(setup) || names == NULL || setup->host->is_given(setup->data, "pin-nics")) {
-        return;
-    }
-    g_autofree char *question = g_strdup_printf(
-        "A new kernel or card can rename %s. Pin the names to the MAC addresses?", names);
-    bool yes = true;
-    setup->options.pin_nics = setup_ask_yes(setup, question, &yes, NULL) && yes;
-    if (setup->options.pin_nics && !setup_run_step(setup, SETUP_STEP_NICS, &error)) {
-        ops_warn(setup->ops, "the names of the NICs are not pinned: %s", error->message);
-    }
-}
-
 /* ------------------------------------------------------------------ the result */
 
 /* (transfer full): the options that a node with the same hardware needs */
@@ -308,7 +276,7 @@ join_options(const Setup *setup)
     }
     g_string_append(text, options->bridge ? "" : " --bridge 0");
     g_string_append(text, options->accept_virtual ? " --accept-virtual 1" : "");
-    g_string_append(text, options->pin_nics ? " --pin-nics 1" : "");
+    g_string_append(text, options->pin_nics ? "" : " --pin-nics 0");
     return g_string_free(text, FALSE);
 }
 
@@ -424,6 +392,5 @@ setup_run(Ops *ops, const SetupOptions *options, const SetupHost *host, gpointer
     }
     offer_confinement(&setup);
     offer_admin(&setup);
-    offer_pinning(&setup);
     return report(&setup, has_steps, error);
 }

@@ -109,13 +109,10 @@ enter_cluster(Setup *setup, GError **error)
     if (setup->options.join != NULL) {
         return setup_join(setup, facts->link1.text, false, error);
     }
-    g_autofree char *level = g_strdup_printf("%d", (int)setup->options.pve_compat);
-    /* The option comes first: a later run could not tell a new cluster from an old one. */
-    return setup_request(setup, "PUT", "/cluster/options", SETUP_ARGV("pve-compat", level), error)
-           && setup_request(setup, "POST", "/cluster/config",
-                            SETUP_ARGV("clustername", setup->options.create, "link0",
-                                       facts->address.text, "link1", facts->link1.text),
-                            error);
+    return setup_request(setup, "POST", "/cluster/config",
+                         SETUP_ARGV("clustername", setup->options.create, "link0",
+                                    facts->address.text, "link1", facts->link1.text),
+                         error);
 }
 
 static bool

@@ -238,7 +238,7 @@ vm_create(Ops *ops, const VmCreate *args, GError **error)
     if (args->pool != NULL) {
         qemu_set_pool(ops, args->vmid, args->pool);
     }
-    if (creating.is_template && args->base_images) {
+    if (creating.is_template) {
         vm_make_base_images(ops, &guest);
     }
     if (args->start) {

@@ -14,7 +14,6 @@ typedef struct {
     GHashTable *keys; /* configuration key to value; "STORAGE:SIZE" allocates a disk */
     const char *pool; /* (nullable) */
     bool start;
-    bool base_images; /* if @keys make the VM a template, its disks are converted */
     /** fill: (nullable): makes the disks and writes the configuration, instead of @keys. It is
      *  called in the VM's gate (guest/operation/hold.h). */
     bool (*fill)(const VmReservation *reservation, gpointer data, GError **error);

@@ -202,10 +202,8 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         || (args->purge && ha.state != NULL && !ha_forget_resource(cfs, sid, true, error))) {
         return false;
     }
-    /* With pve-compat 2, a deleted resource stays in its rules. A new VM must not join them. */
-    g_autofree char *compat = datacenter_get(cfs, "pve-compat");
-    if (ha.state == NULL && datacenter_level("pve-compat", compat) >= 2
-        && !ha_purge_rules(cfs, sid, error)) {
+    /* A deleted resource can stay in its rules. A new VM must not join them. */
+    if (ha.state == NULL && !ha_purge_rules(cfs, sid, error)) {
         return false;
     }
     if ((!args->is_rehearsal && !fw_retire_vm_set(cfs, vmid, ops_say, ops, error))

@@ -8,8 +8,8 @@
 static void
 test_fields(void)
 {
-    static const char rule[] = "{\"line\":3,\"pos\":0}", one[] = "{\"pos\":\"0\"}";
-    static const char rules[] = "[{\"line\":3,\"pos\":0}]", list[] = "[{\"pos\":0}]";
+    static const char rule[] = "{\"pos\":0}", one[] = "{\"pos\":\"0\"}";
+    static const char list[] = "[{\"pos\":0}]";
     static const struct {
         const char *path, *before, *after;
     } cases[] = {
@@ -18,9 +18,9 @@ test_fields(void)
         { "/cluster/sdn/vnets/inner/firewall/rules/0", rule, one },
         { "/nodes/a/firewall/rules/0", rule, one },
         { "/nodes/a/qemu/100/firewall/rules/0", rule, one },
-        { "/cluster/firewall/rules", rules, list },
-        { "/cluster/firewall/groups/web", rules, list },
-        { "/nodes/a/qemu/100/firewall/rules", rules, list },
+        { "/cluster/firewall/rules", list, list },
+        { "/cluster/firewall/groups/web", list, list },
+        { "/nodes/a/qemu/100/firewall/rules", list, list },
         { "/cluster/mapping/dir/a", "{\"description\":\"\"}", "{}" },
         { "/cluster/mapping/usb", "[{\"description\":\"0\"}]", "[{\"description\":\"0\"}]" },
         { "/cluster/mapping/pci/a", "{\"live-migration-capable\":0,\"mdev\":1}", "{\"mdev\":1}" },
@@ -68,7 +68,6 @@ test_empty_values(void)
                 false);
 }
 
-#define COMPAT "pve-compat: 1\n"
 #define HA "ha: shutdown_policy=freeze,tolerance=37,grace=5\n"
 
 static void
@@ -77,25 +76,20 @@ test_datacenter_keys(void)
     static const struct {
         const char *text, *option, *value, *delete, *expected;
     } cases[] = {
-        { HA, "ha", "shutdown_policy=migrate", "", "shutdown_policy=migrate" },
-        { HA, "ha", NULL, "ha", NULL },
         { HA, "ha", NULL, "ha.grace", "shutdown_policy=freeze,tolerance=37" },
         { HA, "ha", NULL, "ha.grace ha.tolerance ha.shutdown_policy", NULL },
-        { COMPAT HA, "ha", "shutdown_policy=migrate", "",
-          "shutdown_policy=migrate,tolerance=37,grace=5" },
-        { COMPAT HA, "ha", "tolerance=9", "", "tolerance=9,grace=5" },
-        { COMPAT HA, "ha", "tolerance=9", "ha.grace", "tolerance=9" },
-        { COMPAT HA, "ha", "tolerance=9", "pve-compat", "tolerance=9" },
-        { COMPAT HA, "ha", NULL, "ha", "tolerance=37,grace=5" },
-        { COMPAT HA, "ha", NULL, "ha ha.grace ha.tolerance", NULL },
-        { COMPAT HA, "ha", NULL, "ha.tolerance", "shutdown_policy=freeze,grace=5" },
-        { COMPAT "ha: tolerance=soon, grace=5,typo=1\n", "ha", "profile=fast", "",
+        { HA, "ha", "shutdown_policy=migrate", "", "shutdown_policy=migrate,tolerance=37,grace=5" },
+        { HA, "ha", "tolerance=9", "", "tolerance=9,grace=5" },
+        { HA, "ha", "tolerance=9", "ha.grace", "tolerance=9" },
+        { HA, "ha", NULL, "ha", "tolerance=37,grace=5" },
+        { HA, "ha", NULL, "ha ha.grace ha.tolerance", NULL },
+        { HA, "ha", NULL, "ha.tolerance", "shutdown_policy=freeze,grace=5" },
+        { "ha: tolerance=soon, grace=5,typo=1\n", "ha", "profile=fast", "",
           "profile=fast,grace=5" },
-        { COMPAT "migration: insecure,network=10.0.0.0/8,postcopy=1\n", "migration", "secure", "",
+        { "migration: insecure,network=10.0.0.0/8,postcopy=1\n", "migration", "secure", "",
           "secure,postcopy=1" },
-        { COMPAT "crs: ha=static,ha-rebalance-on-start=1\n", "crs", "ha=basic", "", "ha=basic" },
-        { "pve-compat: 2\n" HA, "ha", NULL, "ha", "tolerance=37,grace=5" },
-        { COMPAT, "ha", NULL, "ha.grace", NULL },
+        { "crs: ha=static,ha-rebalance-on-start=1\n", "crs", "ha=basic", "", "ha=basic" },
+        { "", "ha", NULL, "ha.grace", NULL },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

@@ -294,8 +294,6 @@ static const struct {
     { "GET /nodes/{node}/ha/record", NULL, "the same for the simulator" },
     { "PUT /cluster/mapping/usb/{id}", "map", "optional, as for the other kinds" },
     { "PUT /cluster/options", "migration_max_downtime", "for VMs that do not converge" },
-    { "PUT /cluster/options", "pve-compat", "responses as in Proxmox VE" },
-    { NULL, "inherit", "settings of a replaced HA resource or replication job" },
     { NULL, "audiences", "of OpenID realms, as in newer versions of Proxmox VE" },
     { "POST /nodes/{node}/qemu", "replicate-to", "the console creates a VM in one task" },
     { "POST /nodes/{node}/qemu", "replicate-schedule", "likewise" },

@@ -12,10 +12,7 @@ test_needed(void)
         const char *path, *json, *what;
     } cases[] = {
         { API_PUT, OPTIONS, "{\"keyboard\":\"de\",\"ha\":\"grace=9\"}", NULL },
-        { API_PUT, OPTIONS, "{\"pve-compat\":true}", NULL },
-        { API_PUT, OPTIONS, "{\"delete\":\"pve-compat,ha.reboot_wait\"}", NULL },
-        { API_PUT, OPTIONS, "{\"pve-compat\":2}", "the option 'pve-compat 2'" },
-        { API_PUT, OPTIONS, "{\"pve-compat\":\"02\"}", "the option 'pve-compat 2'" },
+        { API_PUT, OPTIONS, "{\"delete\":\"ha.reboot_wait\"}", NULL },
         { API_PUT, OPTIONS, "{\"ha\":\"grace=9,reboot_wait=300\"}",
           "the key 'reboot_wait' of 'ha'" },
         { API_PUT, RESOURCE, "{\"comment\":\"stop\"}", NULL },

@@ -65,30 +65,11 @@ test_findings(void)
     add_finding(rows, "warning", "n1", "'n1' misses n10", "check n1");
     add_finding(rows, "warning", NULL, "One link", "Add one");
     add_finding(rows, "warning", "n2", "'n2' misses n10", "check n2");
-    g_autofree char *piped = cli_findings_text(rows, false);
-    g_autofree char *grouped = cli_findings_text(rows, true);
-    g_assert_cmpstr(piped, ==,
-                    "fault   'n3' misses n10\n        check NODE\n"
-                    "warning 'n1' misses n10\n        check n1\n"
-                    "warning One link\n        Add one\n"
-                    "warning 'n2' misses n10\n        check n2\n");
+    g_autofree char *grouped = cli_findings_text(rows);
     g_assert_cmpstr(grouped, ==,
                     "fault   'n3' misses n10\n        check n3\n"
                     "warning 'n1' misses n10\n        check n1\n        The same applies to n2\n"
                     "warning One link\n        Add one\n");
-}
-
-static void
-test_predictions(void)
-{
-    g_autoptr(JsonArray) rows = json_array_new();
-
-    add_finding(rows, "warning", NULL, "If node 'n1' fails, VMs stop", "Add one");
-    add_finding(rows, "warning", NULL, "If node 'n2' fails, VMs stop", "Add one");
-    g_autofree char *grouped = cli_findings_text(rows, true);
-    g_assert_cmpstr(
-        grouped, ==,
-        "warning If node 'n1' fails, VMs stop\n        Add one\n        The same applies to n2\n");
 }
 
 int
@@ -97,6 +78,5 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/node-lines/status", test_status);
     g_test_add_func("/node-lines/findings", test_findings);
-    g_test_add_func("/node-lines/predictions", test_predictions);
     return g_test_run();
 }

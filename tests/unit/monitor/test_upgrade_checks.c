@@ -57,7 +57,7 @@ test_files(void)
         { "pve/ha/rules.cfg", "node-affinity: a\n\nresource-affinity: b\n", "affinity", "" },
         { "pve/user.cfg", "user:a@pve:1:0:::\npool:p::100::\n", "", "" },
         { "pve/user.cfg", "acl:1:/:a@pve:R:\nacl:1:/vms/1:a@pve:R:\n", "storage-rights", "" },
-        { "pve/user.cfg", "acl:1:/vms/:a@pve:R:\ntoken:a@pve!t:0:1::\n", "acl storage-rights tokens", "" },
+        { "pve/user.cfg", "acl:1:/vms/:a@pve:R:\ntoken:a@pve!t:0:1::\n", "responses acl storage-rights tokens", "responses" },
         { "pve/user.cfg", "pool:p::100:nas:\n", "acl", "" },
         { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/local/a.key\"\n", "", "" },
         { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/a.key\"\n", "tls-key", "" },
@@ -74,19 +74,22 @@ test_files(void)
         assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_2, cases[i].from_0_2);
     }
     assert_finds(VM, "cpu: custom-a\nefidisk0: a:b\n", UPGRADE_FROM_0_3, "efi");
-    assert_finds("pve/datacenter.cfg", "migration: secure\npve-compat: 0\n", UPGRADE_FROM_0_3, "");
+    assert_finds("pve/datacenter.cfg", "migration: secure\n", UPGRADE_FROM_0_3, "");
     assert_finds("pve/datacenter.cfg", "migration: type=insecure\npve-compat: 1\n",
-                 UPGRADE_FROM_0_3, "insecure pve-compat");
+                 UPGRADE_FROM_0_3, "pve-compat insecure");
     assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\n", UPGRADE_FROM_0_3, "insecure");
     assert_finds("pve/datacenter.cfg", "migration-unsecure: Yes # fast\n", UPGRADE_FROM_0_3,
                  "insecure");
     assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\nmigration: secure\n",
                  UPGRADE_FROM_0_3, "");
     assert_finds("pve/datacenter.cfg", "replication: insecure\npve_compat: ON\n", UPGRADE_FROM_0_3,
-                 "insecure pve-compat");
-    assert_finds("pve/datacenter.cfg", "migration: insecure\npve-compat: 1\n", UPGRADE_FROM_0_4,
-                 "inherit");
-    assert_finds("pve/datacenter.cfg", "pve-compat: 1\n", UPGRADE_FROM_0_5, "");
+                 "pve-compat insecure");
+    assert_finds("pve/datacenter.cfg", "pve-compat: 1\n", UPGRADE_FROM_0_5, "pve-compat");
+    assert_finds("pve/datacenter.cfg", "ha: shutdown_policy=freeze\n", UPGRADE_FROM_0_5, "");
+    assert_finds("pve/datacenter.cfg", "ha: tolerance=9\n", UPGRADE_FROM_0_5, "kept-settings");
+    assert_finds("pve/ha/resources.cfg", "vm: 100\n\tmax-loss 0\n", UPGRADE_FROM_0_5,
+                 "kept-settings");
+    assert_finds("pve/user.cfg", "token:a@pve!b:0:1::\n", UPGRADE_FROM_0_5, "responses");
     assert_finds("pve/jobs.cfg", "vzdump: a\n\tenabled no\n\trepeat-missed yes\n", UPGRADE_FROM_0_1,
                  "");
 }

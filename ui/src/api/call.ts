@@ -98,13 +98,10 @@ function dropAnnounced(answer: { warning?: unknown }): void {
 
 async function success(response: Response) {
     const answer = await response.json();
-    const known = announced.value;
     dropAnnounced(answer);
-    const statements = ((answer.statements ?? []) as (Statement & { warning?: string })[]).filter(
-        ({ warning }) => warning === undefined || !known.includes(warning),
-    );
+    const statements = (answer.statements ?? []) as Statement[];
     const lines = typeof answer.warning === 'string' ? (answer.warning as string).split('\n') : [];
-    const text = lines.filter((line) => !statements.some(({ warning }) => warning === line)).join('\n');
+    const text = lines.filter((line) => !statements.some((one) => line.startsWith(one.text))).join('\n');
     if (text !== '' || statements.length > 0) caution.value = { text, statements, at: clusterTime() };
     return answer;
 }
@@ -147,7 +144,7 @@ export async function ask(
             signal,
             body: inQuery ? undefined : values,
             headers: {
-                ...(isLogin || path === '/access/ticket' ? { 'Quorate-Page': '1' } : {}),
+                'Quorate-Page': '1',
                 ...(verb === 'GET' ? {} : { CSRFPreventionToken: session.value?.CSRFPreventionToken ?? '' }),
             },
         }).catch((cause: unknown) => {

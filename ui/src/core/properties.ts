@@ -21,7 +21,7 @@ export function formatProperties(properties: Record<string, string | undefined>,
 
 /**
  * `changes` of the cluster's options, with each key that a property string loses in `delete`, as OPTION.KEY.
- * With pve-compat, a key that the request does not name may be kept.
+ * A key that the request does not name may be kept.
  */
 export function namingRemovedKeys(changes: Properties, before: Record<string, unknown>): Properties {
     const deleted = changes.delete?.split(',') ?? [];

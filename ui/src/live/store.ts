@@ -42,7 +42,7 @@ export interface HaRow {
 export interface Loss {
     nodes: string[];
     quorate: number;
-    unplaced: { sid: string; why: string; statement?: Statement }[];
+    unplaced: { sid: string; statement: Statement }[];
 }
 export interface Safety {
     summary: string;

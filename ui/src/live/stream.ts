@@ -43,7 +43,10 @@ const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 /** Returns when the stream ends. Errors: the connection's. */
 async function read(abort: AbortController): Promise<void> {
     const query = lastId !== undefined ? `?since=${encodeURIComponent(lastId)}` : '';
-    const response = await fetch(`/api2/json/cluster/events${query}`, { signal: abort.signal });
+    const response = await fetch(`/api2/json/cluster/events${query}`, {
+        signal: abort.signal,
+        headers: { 'Quorate-Page': '1' },
+    });
     if (response.status === 501) {
         pass({ type: 'polling', data: '' });
         await pause(SILENT_MS / 2);

@@ -70,7 +70,7 @@ export function addResource(): void {
             ...fields(),
         ],
         values: { sid: '', state: 'started', failback: '1' },
-        submit: (values) => call('POST /cluster/ha/resources', { ...entered(values), inherit: 0 }),
+        submit: (values) => call('POST /cluster/ha/resources', entered(values)),
     });
 }
 

@@ -35,7 +35,7 @@ interface WhatIf {
     quorate: number;
     /** absent: only what would be left without a place is known */
     moves?: { sid: string; to: string; action: string }[];
-    unplaced: { sid: string; why: string; cause?: string; statement?: Statement }[];
+    unplaced: { sid: string; statement: Statement }[];
     time?: { seconds: number };
 }
 
@@ -79,7 +79,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const doubt = running.length > bare ? recoveryDoubt(node) : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
-        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.statement?.reason ?? down.cause ?? down.why) }),
+        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.statement.reason!) }),
         overcommits && t('memory would be overcommitted'),
         doubt !== undefined && t('not certain: {why}', { why: said(doubt) }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),

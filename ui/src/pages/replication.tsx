@@ -287,7 +287,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                     id: `${vmid}-${n}`,
                     type: 'local',
                     target,
-                    inherit: 0,
+                    sync: 0,
                     ...entered(values, form),
                 });
                 list.reload();

@@ -290,11 +290,6 @@ export const deManager: Sayings = {
     'it is frozen until the LRM of its node runs again': 'er ist eingefroren, bis der LRM seines Knotens wieder läuft',
     /* Whether any node may fail. */
     'the VMs on %s would have %s of %s GiB': 'die VMs auf %1 hätten %2 von %3 GiB',
-    'any one node may fail, but memory would be overcommitted (%s: %t)':
-        'jeder einzelne Knoten darf ausfallen, aber der Arbeitsspeicher wäre überbucht (%1: %2)',
-    'any one node may fail, any two only with overcommitted memory%t':
-        'jeder einzelne Knoten darf ausfallen, zwei nur mit überbuchtem Arbeitsspeicher%1',
-    'it is UNKNOWN whether a failure is tolerated (%t)': 'es ist UNBEKANNT, ob ein Ausfall abgedeckt ist (%1)',
     'its disks are only on that node': 'seine Platten liegen allein dort',
     'no permitted node has its storages': 'kein Knoten, auf den er darf, hat seine Speicher',
     'no node with a replica of its disks is left': 'es bleibt kein Knoten mit einem Replikat seiner Platten',
@@ -306,26 +301,10 @@ export const deManager: Sayings = {
     '%s is offline': '%1 ist offline',
     'no node has %s GiB of memory left': 'kein Knoten hat %1 GiB Arbeitsspeicher frei',
     '%s and %s': '%1 und %2',
-    '%t: no majority remains, so no HA VM keeps running': '%1: Es bleibt keine Mehrheit, also läuft keine HA-VM weiter',
-    '%t: %s would not run, such as %s: %t': '%1: Ohne Platz: %2, etwa %3: %4',
-    'NOT every single node may fail (%t)': 'NICHT jeder Knoten darf ausfallen (%1)',
-    'any two nodes may fail': 'beliebige zwei Knoten dürfen ausfallen',
-    'any one node may fail': 'jeder einzelne Knoten darf ausfallen',
-    'any one node may fail, not any two (%t)': 'jeder einzelne Knoten darf ausfallen, aber nicht beliebige zwei (%1)',
-    '%t; two nodes need a witness: pvecm qdevice setup': '%1; zwei Knoten brauchen einen Witness: pvecm qdevice setup',
-    '%t; memory of %s %s is not known and not counted':
-        '%1; Knoten, deren Arbeitsspeicher unbekannt ist und nicht zählt: %2',
-    'there is no quorum: nothing is restarted until enough nodes are back':
-        'es gibt kein Quorum: Nichts wird neu gestartet, bis genug Knoten zurück sind',
-    'HA is disarmed: nothing is restarted, whichever node fails, until: ha-manager crm-command arm-ha':
-        'HA ist entschärft: Nichts wird neu gestartet, welcher Knoten auch ausfällt, bis: ha-manager crm-command arm-ha',
     'every Corosync link to %s is faulty, so a new membership may not form':
         'jeder Corosync-Link zu %1 ist gestört, daher kommt eine neue Mitgliedschaft vielleicht nicht zustande',
     "the HA VMs of the remaining nodes are suspended, or killed, while they wait for the witness: set 'ha: tolerance=%s' or more to avoid that":
         "die HA-VMs der übrigen Knoten werden angehalten oder beendet, solange diese auf den Witness warten: 'ha: tolerance=%1' oder mehr verhindert das",
-    'a node that quorum needs does not work (%s: %t)': 'ein Knoten, den das Quorum braucht, arbeitet nicht (%1: %2)',
-    'with %s, %t': 'mit %1: %2',
-    'with this rule, %t': 'mit dieser Regel: %1',
     /* The lines of the status. */
     '%s (active, %t)': '%1 (aktiv, %2)',
     '%s (idle, %t)': '%1 (untätig, %2)',

@@ -25,12 +25,6 @@ length_of(JsonObject *object, const char *name)
     return json_array_get_length(q_json_array(object, name));
 }
 
-static JsonObject *
-first_of(JsonObject *object, const char *name)
-{
-    return json_array_get_object_element(q_json_array(object, name), 0);
-}
-
 /* ------------------------------------------------------------------ what can be left out */
 
 static void
@@ -165,7 +159,6 @@ unplaced_rows(const Admission *admission, HaTrial *trial)
             view = ha_trial_view(trial);
         JsonObject *statement = ha_outcome_stays_down(trial, view, services[i]);
         JsonObject *row = q_json_with_string("sid", services[i]->sid);
-        json_object_set_string_member(row, "why", q_json_string(statement, "detail", ""));
         json_object_set_object_member(row, "statement", statement);
         json_array_add_object_element(rows, row);
     }
@@ -285,115 +278,6 @@ try_all(const Admission *admission, bool pairs)
     return result;
 }
 
-/* ------------------------------------------------------------------ the sentence */
-
-static void
-append_nodes(GString *out, JsonObject *row)
-{
-    JsonArray *nodes = q_json_array(row, "nodes");
-
-    g_string_append(out, json_array_get_string_element(nodes, 0));
-    if (json_array_get_length(nodes) > 1)
-        g_string_append_printf(out, " and %s", json_array_get_string_element(nodes, 1));
-}
-
-static void
-append_loss(GString *out, const char *verdict, JsonObject *result)
-{
-    JsonObject *loss = first_of(result, "losses");
-
-    g_string_append_printf(out, "%s (", verdict);
-    append_nodes(out, loss);
-    if (q_json_bool(loss, "quorate", true)) {
-        g_string_append_printf(out, ": %u would not run, such as %s: %s",
-                               length_of(loss, "unplaced"),
-                               q_json_string(first_of(loss, "unplaced"), "sid", ""),
-                               q_json_string(first_of(loss, "unplaced"), "why", ""));
-    } else {
-        /* The remaining nodes have no majority to hear their renewals (S19, S29). */
-        g_string_append(out, ": no majority remains, so no HA VM keeps running");
-    }
-    g_string_append_c(out, ')');
-}
-
-static void
-append_overcommit(GString *out, const char *verdict, JsonObject *result)
-{
-    JsonObject *row = first_of(result, "overcommitted");
-    g_autofree char *text = ha_outcome_overcommit_text(row);
-
-    g_string_append_printf(out, "%s (", verdict);
-    append_nodes(out, row);
-    g_string_append_printf(out, ": %s)", text);
-}
-
-static void
-append_risk(GString *out, const char *verdict, JsonObject *result)
-{
-    JsonObject *row = first_of(result, "risks");
-
-    g_string_append_printf(out, "%s (", verdict);
-    append_nodes(out, row);
-    g_string_append_printf(out, ": %s: %s)", q_json_string(row, "sid", ""),
-                           q_json_string(row, "why", ""));
-}
-
-static void
-append_intolerable(GString *out, const Admission *admission, JsonObject *one)
-{
-    JsonObject *loss = first_of(one, "losses");
-
-    append_loss(out, "NOT every single node may fail", one);
-    if (json_object_has_member(loss, "why"))
-        g_string_append_printf(out, "; %s", q_json_string(loss, "why", ""));
-    else if (g_hash_table_size(admission->world->nodes) == 2 && !q_json_bool(loss, "quorate", true)
-             && admission->online->len == 2)
-        g_string_append(out, "; two nodes need a witness: pvecm qdevice setup");
-}
-
-static char *
-sentence(const Admission *admission, JsonObject *answer)
-{
-    JsonObject *one = q_json_object(answer, "one"), *two = q_json_object(answer, "two");
-    guint unknown = length_of(answer, "unknown");
-    g_autofree char *fault = NULL;
-
-    if (!admission->world->quorate || !ha_trial_keeps_quorum(admission->world, NULL, &fault)) {
-        return fault != NULL
-                   ? g_strdup_printf("a node that quorum needs does not work (%s)", fault)
-                   : g_strdup(
-                       "there is no quorum: nothing is restarted until enough nodes are back");
-    }
-    if (admission->world->status->disarm_mode != NULL)
-        return g_strdup("HA is disarmed: nothing is restarted, whichever node fails, until: "
-                        "ha-manager crm-command arm-ha");
-    GString *out = g_string_new(NULL);
-    if (length_of(one, "losses") > 0)
-        append_intolerable(out, admission, one);
-    else if (json_array_get_length(admission->doubts) > 0)
-        g_string_append_printf(out, "it is UNKNOWN whether a failure is tolerated (%s)",
-                               json_array_get_string_element(admission->doubts, 0));
-    else if (length_of(one, "risks") > 0)
-        append_risk(out, "any one node may fail, but a recovery is at risk", one);
-    else if (length_of(one, "overcommitted") > 0)
-        append_overcommit(out, "any one node may fail, but memory would be overcommitted", one);
-    else if (two != NULL && length_of(two, "losses") > 0)
-        append_loss(out, "any one node may fail, not any two", two);
-    else if (two != NULL && length_of(two, "risks") > 0)
-        append_risk(out, "any one node may fail, any two only with a recovery at risk", two);
-    else if (two != NULL && length_of(two, "overcommitted") > 0)
-        append_overcommit(out, "any one node may fail, any two only with overcommitted memory",
-                          two);
-    else
-        g_string_append(out, two != NULL && q_json_bool(two, "ok", false)
-                                 ? "any two nodes may fail"
-                                 : "any one node may fail");
-    if (unknown > 0)
-        g_string_append_printf(out, "; memory of %u %s not known and not counted", unknown,
-                               unknown == 1 ? "node is" : "nodes is");
-    return g_string_free(out, FALSE);
-}
-
 /* ------------------------------------------------------------------ the response */
 
 static void
@@ -441,8 +325,6 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
     json_object_set_array_member(answer, "unknown", unknown);
     json_object_set_array_member(answer, "doubts", admission.doubts);
     json_object_set_array_member(answer, "faults", faults);
-    g_autofree char *text = sentence(&admission, answer);
-    json_object_set_string_member(answer, "text", text);
     json_object_set_int_member(answer, "quorate", world->quorate);
     json_object_set_int_member(answer, "disarmed", world->status->disarm_mode != NULL);
     g_autofree char *summary = ha_admission_summary(answer);

@@ -11,16 +11,12 @@
  *   one, two  two is absent in a cluster of fewer than three nodes
  *     ok             no such loss leaves a VM down, and no fact is missing
  *     complete       0: not all of these losses were tried, so ok is 0 too
- *     losses         [{nodes, quorate, why, unplaced: [{sid, why, statement}]}]: those that leave a
- *                    VM down
- *     overcommitted  [{nodes, node, memory_after, vm_memory}]: after the loss of `nodes`
- *     risks          [{nodes, sid, why}]: recoveries that may fail; they leave ok as it is
- *     warning        (optional): as in what-if, for the first loss that has one
- *   unknown   [node]: online nodes whose memory is not known: it does not limit them here
- *   doubts    [text]: facts that are missing or stale
- *   faults    [{node, text}]: daemons, votes and witnesses that a failover cannot count on
- *   quorate, disarmed
- *   text      one sentence, as released
+ *     losses         [{nodes, quorate, why, unplaced: [{sid, statement}]}]: those that leave a VM
+ * down overcommitted  [{nodes, node, memory_after, vm_memory}]: after the loss of `nodes` risks
+ * [{nodes, sid, why}]: recoveries that may fail; they leave ok as it is warning        (optional):
+ * as in what-if, for the first loss that has one unknown   [node]: online nodes whose memory is not
+ * known: it does not limit them here doubts    [text]: facts that are missing or stale faults
+ * [{node, text}]: daemons, votes and witnesses that a failover cannot count on quorate, disarmed
  *   summary   ha_admission_summary()
  */
 JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);

@@ -172,7 +172,7 @@ explain_failure(Explain *explain, JsonObject *answer)
     JsonObject *move = find_row(plan, online ? "moves" : "pending", "sid", service->sid);
     if (runs && down != NULL)
         explain_say(explain, "if %s fails, it does not run: %s", service->node,
-                    q_json_string(down, "cause", ""));
+                    q_json_string(q_json_object(down, "statement"), "detail", ""));
     else if (runs && move != NULL)
         explain_restart(explain, plan, move);
     if (down != NULL || move != NULL)

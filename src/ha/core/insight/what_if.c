@@ -190,7 +190,6 @@ tell_unplaced(WhatIf *what)
         g_autofree char *why = ha_outcome_why_down(what->trial, view, service, true);
         JsonObject *statement = ha_outcome_stays_down(what->trial, view, service);
         json_object_set_string_member(row, "why", why);
-        json_object_set_string_member(row, "cause", q_json_string(statement, "detail", ""));
         json_object_set_object_member(row, "statement", statement);
         if (service->loss == HA_LOSS_HELD && world->quorate)
             put_held_copy(row, ha_view_round(view), service, what->world->wall_s);

@@ -20,7 +20,8 @@ test_room_for_all(void)
 
     g_assert_true(is_ok(answer, "one"));
     g_assert_true(is_ok(answer, "two"));
-    g_assert_cmpstr(q_json_string(answer, "text", ""), ==, "any two nodes may fail");
+    g_assert_cmpstr(q_json_string(answer, "summary", ""), ==,
+                    "The VMs under HA survive the loss of any two nodes");
 }
 
 /* Three nodes of 64 GiB with 30 of 2 GiB each run 60 GiB on each: nothing more fits anywhere. */
@@ -33,7 +34,7 @@ test_memory_is_the_limit(void)
 
     g_assert_false(is_ok(answer, "one"));
     g_assert_nonnull(
-        strstr(q_json_string(answer, "text", ""), "no node has 2.0 GiB of memory left"));
+        strstr(q_json_string(answer, "summary", ""), "no node has 2.0 GiB of memory left"));
     JsonArray *losses = q_json_array(q_json_object(answer, "one"), "losses");
     g_assert_cmpuint(json_array_get_length(losses), ==, 3);
     JsonObject *loss = json_array_get_object_element(losses, 0);
@@ -51,7 +52,7 @@ test_disarmed(void)
 
     g_assert_false(is_ok(answer, "one"));
     g_assert_false(is_ok(answer, "two"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "HA is disarmed"));
+    g_assert_nonnull(strstr(q_json_string(answer, "summary", ""), "HA is disarmed"));
 }
 
 /* Where only a power device counts, one that was not tested helps nobody. */
@@ -64,7 +65,7 @@ test_power_only(void)
 
     g_assert_false(is_ok(answer, "one"));
     g_assert_nonnull(
-        strstr(q_json_string(answer, "text", ""), "no tested fence device could confirm"));
+        strstr(q_json_string(answer, "summary", ""), "no tested fence device could confirm"));
 }
 
 /* Nobody can be started on a node that takes no lease. */
@@ -81,7 +82,7 @@ test_refusing_nodes(void)
     }
     g_autoptr(JsonObject) answer = ha_admission(world, &timing);
     g_assert_false(is_ok(answer, "one"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "node2 takes no part in HA"));
+    g_assert_nonnull(strstr(q_json_string(answer, "summary", ""), "node2 takes no part in HA"));
 }
 
 static void
@@ -93,7 +94,7 @@ test_rules_count(void)
     g_autoptr(JsonObject) answer = ha_admission(world, &timing);
 
     g_assert_false(is_ok(answer, "one"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "its rules leave no node"));
+    g_assert_nonnull(strstr(q_json_string(answer, "summary", ""), "its rules leave no node"));
 }
 
 static void
@@ -116,15 +117,15 @@ test_maintenance(void)
     world->rules_text = g_strdup("node-affinity: pair\n\tresources vm:100\n\tnodes node1,node2\n"
                                  "\tstrict 1\n");
     g_autoptr(JsonObject) bound = ha_admission(world, &timing);
-    g_assert_nonnull(strstr(q_json_string(bound, "text", ""),
-                            "vm:100: its rules leave no other node, and node2 is in maintenance"));
+    g_assert_nonnull(strstr(q_json_string(bound, "summary", ""),
+                            "fails: its rules leave no other node, and node2 is in maintenance"));
 
     g_clear_pointer(&world->rules_text, g_free);
     set_maintenance(world, "node1");
     set_maintenance(world, "node3");
     g_autoptr(JsonObject) all = ha_admission(world, &timing);
     g_assert_nonnull(
-        strstr(q_json_string(all, "text", ""), "vm:100: all other nodes are in maintenance"));
+        strstr(q_json_string(all, "summary", ""), "fails: all other nodes are in maintenance"));
 }
 
 static void
@@ -135,7 +136,7 @@ test_disks(void)
 
     g_autoptr(JsonObject) alone = ha_admission(world, &timing);
     g_assert_nonnull(
-        strstr(q_json_string(alone, "text", ""), "vm:100: its disks are only on that node"));
+        strstr(q_json_string(alone, "summary", ""), "fails: its disks are only on that node"));
     cluster_config(world, "vm:100")->local_disks = g_strdup("scsi0 (tank:vm-100-disk-0)");
     g_autoptr(JsonObject) one_disk = ha_admission(world, &timing);
     JsonArray *losses = q_json_array(q_json_object(one_disk, "one"), "losses");
@@ -182,15 +183,17 @@ test_quorum(void)
 
     g_assert_true(is_ok(answer, "one"));
     g_assert_false(is_ok(answer, "two"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "no majority remains"));
+    JsonArray *pairs = q_json_array(q_json_object(answer, "two"), "losses");
+    g_assert_false(q_json_bool(json_array_get_object_element(pairs, 0), "quorate", true));
     g_autoptr(HaWorld) two = cluster_new(2, 1);
     g_autoptr(JsonObject) small = ha_admission(two, &timing);
     g_assert_false(is_ok(small, "one"));
     g_assert_false(json_object_has_member(small, "two"));
-    g_assert_nonnull(strstr(q_json_string(small, "text", ""), "need a witness"));
+    g_assert_nonnull(strstr(q_json_string(small, "summary", ""), "too few votes"));
     two->witness = true;
     g_autoptr(JsonObject) decided = ha_admission(two, &timing);
-    g_assert_cmpstr(q_json_string(decided, "text", ""), ==, "any one node may fail");
+    g_assert_cmpstr(q_json_string(decided, "summary", ""), ==,
+                    "The VMs under HA survive the loss of any one node");
 }
 
 /* The manager may have nothing to do yet, or may keep services off a node: its vote counts. */
@@ -207,7 +210,7 @@ test_votes_without_manager(void)
     cluster_node(world, "node3")->online = false;
     g_autoptr(JsonObject) lost = ha_admission(world, &timing);
     g_assert_false(is_ok(lost, "one"));
-    g_assert_true(g_str_has_prefix(q_json_string(lost, "text", ""), "there is no quorum"));
+    g_assert_true(g_str_has_prefix(q_json_string(lost, "summary", ""), "HA VMs would stop"));
 }
 
 static void
@@ -221,7 +224,6 @@ test_unknown_memory(void)
 
     g_assert_true(is_ok(answer, "one"));
     g_assert_cmpuint(json_array_get_length(q_json_array(answer, "unknown")), ==, 3);
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "memory of 3 nodes is not known"));
 }
 
 static void

@@ -235,7 +235,7 @@ expect_prediction(Fixture *f, const char *node, int64_t loss_s, bool held)
         g_assert_cmpstr(q_json_string(rows[i], "replica", NULL), ==, node);
         g_assert_cmpint(q_json_int(rows[i], "loss", -1), ==, loss_s);
     }
-    g_assert_cmpint(strstr(q_json_string(admission, "text", ""), "vm:100") != NULL, ==, held);
+    g_assert_cmpint(strstr(q_json_string(admission, "summary", ""), "VM 100") != NULL, ==, held);
 }
 
 /* ------------------------------------------------------------------ the newest copy (G5) */
@@ -277,9 +277,9 @@ test_damaged_but_newer(Fixture *f, gconstpointer data)
     publish(f, "node2", (DataPosition){ 7, 1, 0, DATA_POINT }, 900); /* beyond max-loss */
     damage_node3(f);
     g_autoptr(JsonObject) admission = ha_admission(f->world, &f->timing);
-    g_assert_cmpstr(q_json_string(admission, "text", ""), ==,
-                    "any one node may fail, but a recovery is at risk (node1: vm:100: its replica "
-                    "on node 'node3' has failed its verification)");
+    g_assert_cmpstr(q_json_string(admission, "summary", ""), ==,
+                    "VM 100 might not restart if node1 fails: its replica on node 'node3' has "
+                    "failed its verification");
     lose_node1(f);
     expect(f, "started", "node3");
 }

@@ -104,10 +104,15 @@ expect_down(const HaWorld *world, const char *why)
     g_autofree char *explained = explanation(world, "vm:100");
 
     g_assert_null(find_move(plan, "vm:100"));
-    assert_has(q_json_string(first(plan, "unplaced"), "cause", ""), why);
+    assert_has(q_json_string(q_json_object(first(plan, "unplaced"), "statement"), "detail", ""),
+               why);
     g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 0);
-    assert_has(q_json_string(admission, "text", ""), "NOT every single node may fail (node1: ");
-    assert_has(q_json_string(admission, "text", ""), why);
+    assert_has(q_json_string(admission, "summary", ""), " if node1 ");
+    JsonObject *loss = first(q_json_object(admission, "one"), "losses");
+    assert_has(q_json_bool(loss, "quorate", true) ? q_json_string(
+                   q_json_object(first(loss, "unplaced"), "statement"), "detail", "")
+                                                  : q_json_string(admission, "summary", ""),
+               why);
     assert_has(explained, "if node1 fails, it does not run");
     assert_has(explained, why);
 }
@@ -432,7 +437,7 @@ test_contention(void)
     g_autoptr(JsonObject) admission = ha_admission(world, &timing);
     g_autofree char *explained = explanation(world, "vm:100");
     assert_has(q_json_string(find_move(together, "vm:100"), "warning", ""), why);
-    assert_has(q_json_string(admission, "text", ""), why);
+    assert_has(q_json_string(admission, "summary", ""), why);
     assert_has(explained, why);
 
     other->state = HA_REQUEST_STOPPED;
@@ -527,7 +532,7 @@ test_unknown(void)
         g_autofree char *explained = explanation(world, "vm:100");
         assert_has(q_json_string_at(q_json_array(plan, "unknown"), 0), "node3: ");
         g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 0);
-        assert_has(q_json_string(admission, "text", ""), "UNKNOWN");
+        assert_has(q_json_string(admission, "summary", ""), "It is unknown");
         assert_has(explained, "that is not certain: node3");
     }
 }
@@ -601,8 +606,7 @@ test_overcommit(void)
     g_assert_cmpfloat(json_object_get_double_member(node2, "vm_memory"), ==, 60 * GIB);
     g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 1);
     g_assert_cmpint(ha_admission_tolerates(admission, false), ==, 0);
-    assert_has(q_json_string(admission, "text", ""),
-               "any one node may fail, but memory would be overcommitted (node1: ");
+    assert_has(q_json_string(admission, "summary", ""), "could run out of memory if node1 fails: ");
 }
 
 static void
@@ -792,8 +796,8 @@ test_witness_is_not_advised_twice(void)
     world->witness = true;
     cluster_node(world, "node2")->online = false;
     g_autoptr(JsonObject) admission = ha_admission(world, &timing);
-    assert_has(q_json_string(admission, "text", ""), "NOT every single node may fail");
-    g_assert_null(strstr(q_json_string(admission, "text", ""), "qdevice setup"));
+    assert_has(q_json_string(admission, "summary", ""), "HA VMs would stop");
+    g_assert_null(strstr(q_json_string(admission, "summary", ""), "qdevice setup"));
 }
 
 int

@@ -1,6 +1,5 @@
 #!/bin/bash
-# The levels of pve-compat: what each keeps for HTTP clients, and that commands stay as they are. And requests that
-# earlier releases accepted.
+# Requests and commands keep the settings that they do not name. Also templates, root's tokens, and lists without quorum.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 lab_up 2
@@ -11,13 +10,11 @@ within 60 lab_says '*HTTP 200' request POST /access/ticket -d username=root@pam 
 mapfile -t root < <(jq -r '.data | "-b", "PVEAuthCookie=\(.ticket)", "-H", "CSRFPreventionToken: \(.CSRFPreventionToken)"' <<< "${lab_said% HTTP *}")
 call() { request "$@" "${root[@]}"; }
 get() { on node1 pvesh get "$1" --output-format json | jq -cr "$2"; }
-level() { on node1 pvesh set /cluster/options --pve-compat "$1"; }
 
-# --- the option was released as a boolean
-level yes; same "$(get /cluster/options '."pve-compat"')" 1 "a command takes the spellings of a boolean"
-call PUT /cluster/options --json '{"pve-compat":false}' > /dev/null
-same "$(get /cluster/options '."pve-compat"')" 0 "and so does JSON"
-is "$(call PUT /cluster/options -d pve-compat=3)" "*HTTP 400" "an unknown level is refused"
+# --- a line of release 0.5.0
+on node1 sh -c 'echo "pve-compat: 0" >> /etc/pve/datacenter.cfg'
+isnt "$(on node1 sh -c 'pvesh get /cluster/options; pvecm doctor' 2>&1)" "*pve-compat*" "the option pve-compat is read without a fault"
+is "$(call PUT /cluster/options -d pve-compat=2)" "*HTTP 400" "and cannot be set"
 
 on node1 sh -ec 'qm create 100 --ostype win10 --machine q35; qm create 101
     ha-manager add vm:100 --state ignored; ha-manager add vm:101 --state ignored' > /dev/null
@@ -52,20 +49,15 @@ commands_replace() {
     kept
 }
 
-level 1
-same "$(client_replaces)" "7 unlimited vm:101 null q35" "level 1 keeps for a client what it was released with"
-same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "commands keep nothing"
-on node1 qm set 100 --machine "$pinned" > /dev/null
-is "$(call PUT /nodes/node1/qemu/100/config -d machine=q35)" "*set machine to $pinned*HTTP 200" "a client that removes that version is warned"
-is "$(on node1 sh -c 'pvesh set /cluster/options --ha tolerance=21; pvesh set /cluster/options --ha shutdown_policy=migrate' 2>&1)" \
-    "*has reset*ha.tolerance*" "a command names the keys that it resets"
-level 2
-same "$(client_replaces)" "7 unlimited vm:100,vm:101 /var/lib/vz/config $pinned" "level 2 also keeps rules, config-dir and the machine"
-same "$(commands_replace)" "null null vm:101 /var/lib/vz/config $pinned" "commands keep only the machine's version"
+same "$(client_replaces)" "7 unlimited vm:100,vm:101 /var/lib/vz/config $pinned" "a client keeps keys, options, rules, config-dir and the machine"
+same "$(commands_replace 2> /dev/null)" "7 unlimited vm:101 /var/lib/vz/config $pinned" "so do commands, but ha-manager removes a resource from its rules"
+on node1 pvesh set /cluster/options --delete ha
+same "$(get /cluster/options .ha)" null "a command deletes all keys of an option"
+on node1 sh -ec 'ha-manager set vm:100 --depends vm:101; ha-manager remove vm:100; ha-manager set vm:101 --comment first
+    ha-manager add vm:100 --state ignored --max-loss auto --depends ""' 2> /dev/null
+same "$(get $resource '[."max-loss", .depends // ""]')" '["auto",""]' "a setting that is named is not inherited"
 
 prepare
-on node1 sh -ec 'ha-manager remove vm:100 --purge 0; ha-manager add vm:100 --state ignored --inherit 1' 2> /dev/null
-same "$(get $resource '."max-loss"')" unlimited "a command inherits on request"
 on node1 pvesh create /nodes/node1/qemu/100/config --machine q35 > /dev/null
 same "$(get /nodes/node1/qemu/100/config .machine)" "$pinned" "a task of pvesh keeps the machine's version"
 call PUT /nodes/node1/qemu/100/config -d machine=pc > /dev/null
@@ -87,13 +79,8 @@ on node1 sed -i '/broken/,$d' /etc/pve/ha/rules.cfg
 # --- a VM that is created as a template
 create_template() { on node1 qm create 110 --template 1 --virtio0 local:0.01,format=qcow2 > /dev/null; }
 linked_clone() { on node1 sh -c 'qm clone 110 111 > /dev/null && qm config 111 && qm destroy 111 && qm destroy 110' 2>&1; }
-level 1; create_template
-is "$(get /nodes/node1/qemu/110/config .virtio0)" "local:110/vm-110-disk-0.qcow2*" "at level 1, a new template keeps the names of its disks"
-is "$(linked_clone)" "*use --full 1*qm template 110*" "and a linked clone names the remedy"
-on node1 qm template 110 > /dev/null
-is "$(linked_clone)" "*base-110-disk-0*vm-111-disk-0*" "which works"
-level 2; create_template
-is "$(linked_clone)" "*base-110-disk-0*vm-111-disk-0*" "at level 2, it has linked clones at once"
+create_template
+is "$(linked_clone)" "*base-110-disk-0*vm-111-disk-0*" "a new template has linked clones at once"
 
 # --- an empty password, root's tokens, and unencrypted traffic
 on node1 qm set 101 --cipassword hush > /dev/null 2>&1
@@ -119,11 +106,12 @@ same "$(unencrypted)" '["Migration","Replication"]' "it reports migration_unsecu
 # --- lists without quorum
 on node1 sh -ec 'pveum pool add web; pveum group add staff'
 lab power off node2
-soon 90 "*no quorum*HTTP 500" "at level 2, a node without quorum refuses the list of VMs" call GET '/cluster/resources?type=vm'
+soon 90 "*no quorum*HTTP 500" "a node without quorum refuses the list of VMs" call GET '/cluster/resources?type=vm'
 for list in /cluster/ha/resources /cluster/backup /pools /pools/web /access/groups/staff /storage /access/users /nodes/node1/qemu /nodes/node1/firewall/rules; do
     is "$(call GET $list)" "*no quorum*HTTP 500" "and $list"
 done
 for path in /cluster/status /cluster/config/nodes /access/domains /nodes /nodes/node1/tasks /nodes/node1/qemu/101/config; do
     is "$(call GET $path)" "*HTTP 200" "but not $path"
 done
+is "$(call GET /cluster/resources -H 'Quorate-Page: 1')" "*HTTP 200" "the console gets its lists"
 same "$(get /cluster/resources '[.[].vmid // empty]')" '[101]' "commands still list what the node knows"
