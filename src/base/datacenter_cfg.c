@@ -94,7 +94,6 @@ static const QPropertyRow webauthn_rows[] = {
 #define VALUES(...) .values = (const char *const[]){ __VA_ARGS__, NULL }
 static const DatacenterOption options[] = {
     { "bwlimit", DATACENTER_PROPERTIES, bwlimit_rows, .doc = "Bandwidth limits: migration=KIB,move=KIB,…" },
-    { "confine", DATACENTER_BOOLEAN, .def = "0", .since = 5, .doc = "Confine the QEMU of each VM without args, from its next start or migration. Only root can turn it off." },
     { "consent-text", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
     { "console", DATACENTER_ENUM, .keeps_invalid = true, VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
     { "crs", DATACENTER_PROPERTIES, crs_rows, .doc = "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…" },

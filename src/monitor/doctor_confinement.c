@@ -1,16 +1,97 @@
 #include "monitor/doctor_confinement.h"
-#include "cfs/client/cluster_version.h"
-#include "cfs/client/datacenter.h"
+#include "base/property_string.h"
+#include "cfs/client/conversion.h"
+#include "guest/confine/confinement.h"
+#include "guest/core/confine_rule.h"
+#include "guest/qemu/process.h"
+#include "view/samples.h"
+
+#define STATUS_KEY "unconfined"
+
+/* Returns: (transfer full): a word, then the IDs of this node's VMs whose QEMU runs as root. Only a
+ * value that is not empty replaces that of the last boot. */
+static char *
+list_unconfined(void)
+{
+    g_autoptr(GArray) running = guest_list_running();
+    GString *text = g_string_new("vms");
+
+    for (guint i = 0; i < running->len; i++) {
+        uint32_t vmid = g_array_index(running, uint32_t, i);
+
+        if (!confinement_is_active(vmid) && guest_running(vmid)) {
+            g_string_append_printf(text, " %u", vmid);
+        }
+    }
+    return g_string_free(text, FALSE);
+}
+
+void
+doctor_confinement_publish(CfsClient *cfs)
+{
+    g_autofree char *text = list_unconfined();
+    g_autofree char *published = cfs_status_get(cfs, NULL, STATUS_KEY, NULL);
+
+    if (g_strcmp0(text, published) != 0) {
+        cfs_status_set(cfs, STATUS_KEY, text, NULL); /* the next round retries */
+    }
+}
+
+/* @lists: each node's name -> its list_unconfined(), as far as it has been read */
+static bool
+runs_as_root(CfsClient *cfs, GHashTable *lists, const ViewSample *vm)
+{
+    if (!g_str_equal(vm->status, "running")) {
+        return false;
+    }
+    if (!g_hash_table_contains(lists, vm->node)) {
+        g_hash_table_insert(lists, (gpointer)vm->node,
+                            g_str_equal(vm->node, cfs_client_node(cfs))
+                                ? list_unconfined()
+                                : cfs_status_get(cfs, vm->node, STATUS_KEY, NULL));
+    }
+    const char *list = g_hash_table_lookup(lists, vm->node);
+    g_autofree char *vmid = g_strdup_printf("%u", vm->vmid);
+    return list != NULL && q_is_word_of(list, vmid);
+}
 
 void
 doctor_check_confinement(Doctor *doctor)
 {
-    g_autofree char *value = datacenter_get(doctor->cluster->cfs, "confine");
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autoptr(GHashTable) lists = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, g_free);
 
-    if (value == NULL && cluster_version_at_least(doctor->cluster->cfs, 5)) {
-        finding_add(doctor, WARNING, "confinement",
-                    "Run 'pvesh set /cluster/options --confine 1', "
-                    "then migrate or restart each VM. '--confine 0' ends this warning.",
-                    "VMs are not confined: a flaw in QEMU would give a guest the whole cluster");
+    for (guint i = 0; i < doctor->vms->len; i++) {
+        const ViewSample *vm = doctor->vms->pdata[i];
+        g_autofree char *remedy = NULL;
+        JsonObject *row = NULL;
+
+        if (vm->is_exempt) {
+            remedy = g_strdup_printf(
+                vm->needs_root
+                    ? "Remove the args that need root. Then run: qm set %u --delete confine"
+                    : "Unless it needs root, run: qm set %u --delete confine",
+                vm->vmid);
+            row = finding_add(doctor, WARNING, "confinement", remedy,
+                              "VM %u has confine: 0, so a flaw in QEMU would give its guest the "
+                              "whole cluster",
+                              vm->vmid);
+        } else if (vm->needs_root
+                   && !cluster_conversion_is_pending(cfs, GUEST_CONFINE_CONVERSION)) {
+            remedy = g_strdup_printf("Change its args, or run: qm set %u --confine 0", vm->vmid);
+            row = finding_add(doctor, FAULT, "confinement", remedy,
+                              "VM %u cannot start or fail over: its args need root", vm->vmid);
+        } else if (runs_as_root(cfs, lists, vm)) {
+            remedy = g_strdup_printf("Migrate it, or stop and start it. For the cause, run: "
+                                     "qm status %u --verbose",
+                                     vm->vmid);
+            row = finding_add(doctor, WARNING, "confinement", remedy,
+                              "VM %u is not confined until its next start or migration: its QEMU "
+                              "runs as root",
+                              vm->vmid);
+        }
+        if (row != NULL) {
+            json_object_set_int_member(row, "vmid", vm->vmid);
+        }
     }
 }

@@ -6,6 +6,7 @@
 #include "cfs/client/conditions.h"
 #include "firewall/foreign_rules.h"
 #include "guest/device/port_repair.h"
+#include "monitor/doctor_confinement.h"
 #include "monitor/doctor_host.h"
 #include "needs/node.h"
 #include "storage/state.h"
@@ -227,6 +228,7 @@ run(gpointer data)
         check_kvm(host);
         publish_foreign_rules(host);
         doctor_host_publish(host->cfs, &host->findings);
+        doctor_confinement_publish(host->cfs);
         check_ports(host);
         /* Also when nothing has changed: quorate-cfsd may have been restarted. */
         if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)

@@ -6,6 +6,7 @@
 #include "base/section_config.h"
 #include "firewall/core/file.h"
 #include "guest/core/config.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/line_faults.h"
 #include "guest/core/pending.h"
 #include "ha/core/model/resource.h"
@@ -84,6 +85,25 @@ has_faulty_vm_line(const char *text, const char *unused)
     g_autoptr(GuestConfig) config = guest_config_parse(text);
 
     return guest_config_fault(config) != nullptr;
+}
+
+static bool
+has_root_args(const char *text, const char *unused)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autoptr(GuestConfig) next = guest_config_effective(config);
+    const GuestSection *section = guest_config_main(config);
+
+    return !guest_confine_check(section, section, nullptr)
+           || !guest_confine_check(section, guest_config_main(next), nullptr);
+}
+
+static bool
+has_confinement_off(const char *text, const char *unused)
+{
+    g_autoptr(GuestConfig) plain = guest_config_parse(nullptr);
+
+    return guest_confine_was_off(guest_config_main(plain), text);
 }
 
 static bool
@@ -185,6 +205,12 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "kept-settings", { "pve/{datacenter,replication,ha/resources,jobs}.cfg", KEPT_SETTINGS },
       "A command that sets 'ha' or 'migration', or replaces an HA resource or a job, keeps the settings that it does not name",
       "Let scripts name each setting that they have to reset." },
+    { UPGRADE_FROM_0_5, "root-args", { VMS, NULL, has_root_args },
+      "A VM whose args need root gets confine: 0, which is a finding",
+      "Add --confine 0 to scripts that set such args, or change the args." },
+    { UPGRADE_FROM_0_5, "confine-off", { "pve/datacenter.cfg", NULL, has_confinement_off },
+      "The cluster's confine: 0 moves to each VM, and is a finding for each",
+      "To have the VMs confined, delete the cluster's option before the upgrade." },
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },

@@ -399,16 +399,6 @@ plan_storage(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
 }
 
 static void
-plan_confinement(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
-{
-    if (options->sets_confine && (!facts->has_confine || facts->confine != options->confine)) {
-        plan->steps[SETUP_STEP_CONFINE] =
-            g_strdup(options->confine ? "confine the cluster's VMs from their next start"
-                                      : "leave the cluster's VMs unconfined");
-    }
-}
-
-static void
 plan_nic_names(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
 {
     if (!options->pin_nics) {
@@ -461,7 +451,6 @@ setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
     plan_failure_domain(plan, options, facts);
     plan_watchdog(plan, options, facts);
     plan_storage(plan, options, facts);
-    plan_confinement(plan, options, facts);
     plan_nic_names(plan, options, facts);
     /* A node that joins gets the users of the cluster. */
     if (facts->lacks_admin && (options->join == NULL || facts->cluster != NULL)) {

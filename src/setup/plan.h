@@ -9,7 +9,6 @@ typedef struct {
     char *failure_domain;
     char **zfs;
     bool bridge, pin_nics, wipe, accept_virtual, yes, dry_run;
-    bool confine, sets_confine; /* the second: the first was given */
 } SetupOptions;
 
 typedef struct {
@@ -51,7 +50,6 @@ typedef struct {
     const char *cluster_refusal; /* of the checks of create or join */
     const char *failure_domain;  /* of this node */
     bool clock_differs;          /* that is the reason */
-    bool has_confine, confine;   /* the cluster's option is set; its value */
 
     SetupZfs zfs;
     const char *zfs_gap;       /* why the next kernel, or a later one, will have no module */
@@ -88,7 +86,6 @@ typedef enum {
     SETUP_STEP_WIPE,
     SETUP_STEP_POOL,
     SETUP_STEP_STORAGE,
-    SETUP_STEP_CONFINE,
     SETUP_STEP_NICS,
     SETUP_STEPS,
 } SetupStep;

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/property_string.h"
+#include "cfs/client/conversion.h"
 #include "cfs/client/datacenter.h"
 #include "guest/core/confine_rule.h"
 #include "storage/core/trust.h"
@@ -23,12 +24,17 @@ owner_of(const char *path)
                : 0;
 }
 
+/* Until the conversion, a VM may depend on a file for which it will get `confine: 0`. */
 static bool
-is_confined(const char *text, bool by_default)
+is_confined(CfsClient *cfs, const char *text)
 {
     g_autoptr(GuestConfig) config = guest_config_parse(text);
 
-    return guest_confine_rule(guest_config_main(config), by_default) == GUEST_CONFINE_ON;
+    if (!cluster_conversion_is_pending(cfs, GUEST_CONFINE_CONVERSION)) {
+        return !guest_is_exempt(guest_config_main(config));
+    }
+    g_autofree char *datacenter = datacenter_text(cfs);
+    return guest_confine_was_on(guest_config_main(config), datacenter);
 }
 
 /* Returns: (transfer full) (nullable): from whichever node has it */
@@ -51,7 +57,7 @@ read_config(CfsClient *cfs, uint32_t vmid)
 
 /* Root can give a VM any file of the node as a disk. */
 static uint32_t
-find_by_path(CfsClient *cfs, const char *path, bool by_default)
+find_by_path(CfsClient *cfs, const char *path)
 {
     g_autofree char *directory = g_strdup_printf("nodes/%s/qemu-server", cfs_client_node(cfs));
     g_autoptr(GPtrArray) entries = cfs_list(cfs, directory, NULL);
@@ -62,7 +68,7 @@ find_by_path(CfsClient *cfs, const char *path, bool by_default)
         g_autofree char *text = cfs_read(cfs, file, NULL, NULL, NULL);
 
         if (text != NULL && q_matches("\\d+\\.conf", entry->name) && strstr(text, path) != NULL
-            && is_confined(text, by_default)) {
+            && is_confined(cfs, text)) {
             return (uint32_t)g_ascii_strtoull(entry->name, NULL, 10);
         }
     }
@@ -85,14 +91,11 @@ storage_confined_user(const char *path)
     if (cfs == NULL) {
         return owner;
     }
-    g_autofree char *value = datacenter_get(cfs, "confine");
-    bool by_default = false;
-    by_default = value != NULL && q_parse_bool(value, &by_default) && by_default;
     if (owner == 0) {
-        return find_by_path(cfs, path, by_default);
+        return find_by_path(cfs, path);
     }
     g_autofree char *text = read_config(cfs, owner);
-    return is_confined(text, by_default) ? owner : 0;
+    return is_confined(cfs, text) ? owner : 0;
 }
 
 /* ------------------------------------------------------------------ what it may name */

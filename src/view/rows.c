@@ -1,6 +1,8 @@
 #include "view/view_priv.h"
 #include <string.h>
 #include "base/json_write.h"
+#include "guest/core/confine_args.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/drive.h"
 #include "storage/core/storage_cfg.h"
 
@@ -100,6 +102,9 @@ view_guest_new(const char *config_text)
     guest->lock = g_strdup(guest_get(section, "lock"));
     guest->template = guest_get_bool(section, "template", false);
     guest->onboot = guest_get_bool(section, "onboot", false);
+    guest->is_exempt = guest_is_exempt(section);
+    g_autofree char *cause = confine_args_need_root(guest_get(section, "args"));
+    guest->needs_root = cause != NULL;
     guest->cpus = guest_config_cpus(section);
     guest->memory_bytes = guest_config_memory_mib(section) * 1024 * 1024;
     guest->disk_bytes = guest_boot_disk_bytes(section);

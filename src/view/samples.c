@@ -51,6 +51,8 @@ view_sample_new(const ViewGuest *guest, const ViewGuestFacts *facts)
         .halt = facts->halt,
         .template = guest->template,
         .onboot = guest->onboot,
+        .is_exempt = guest->is_exempt,
+        .needs_root = guest->needs_root,
         .values = { [VIEW_UPTIME] = measured(facts, GUEST_UPTIME),
                     [VIEW_CPU] = measured(facts, GUEST_CPU),
                     [VIEW_CPUS] = guest->cpus,

@@ -28,6 +28,7 @@ typedef struct {
     const char *ha_state, *pool; /* (nullable) */
     const char *halt;            /* (nullable): QEMU's state while it is paused */
     bool template, onboot;
+    bool is_exempt, needs_root; /* it has `confine: 0`; its args need that */
     double values[VIEW_VALUES]; /* -1: unknown */
 } ViewSample;
 

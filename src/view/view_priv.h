@@ -48,7 +48,7 @@ double view_figure(const ViewFigures *figures, int field); /* -1: not known */
 /* What a guest's configuration says about its row. */
 typedef struct {
     char *name, *tags, *lock;
-    bool template, onboot;
+    bool template, onboot, is_exempt, needs_root;
     int cpus;
     int64_t memory_bytes, disk_bytes;
 } ViewGuest;

@@ -3,6 +3,8 @@
 # power under a master of either release. New options are refused until the last node has raised the cluster version.
 # shellcheck source=tests/compat/lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/confinement-lib.sh
+. "$here/../lab/confinement-lib.sh"
 
 tolerance_s=$lab_tolerance_s
 OLD_BUILD=$RELEASE/build lab_use_two_releases
@@ -65,6 +67,22 @@ on node2 qm create 100 --memory 32 --virtio0 shared:0.01,format=raw,cache=none "
     on node2 sh -ec 'ha-manager add vm:100; ha-manager rules add node-affinity pair --resources vm:100 --nodes node2,node3 --strict 1' &&
     guest_create_idle node2 101 > /dev/null && on node2 qm start 101 && runs_on node2 100 && runs_on node1 500
 ok "three VMs run on the release" || exit
+
+# The args of VMs 120 and 122 need root, and so does the backing file of VM 123. VM 121 can be confined.
+root_args="${guest_idle[1]} -netdev tap,id=own,script=/bin/true,downscript=no"
+tpm=(--memory 32 --tpmstate0 'shared:1,version=v2.0,format=raw')
+on node1 pvesh set /cluster/options --confine 1 && on node1 sh -c 'umask 077; echo hush > /mnt/shared/ignition' &&
+    on node1 qm create 120 "${tpm[@]}" --args "$root_args" --start 1 > /dev/null &&
+    on node1 qm create 121 "${tpm[@]}" --args "${guest_idle[1]} -fw_cfg name=opt/a,file=/mnt/shared/ignition" --start 1 > /dev/null &&
+    on node2 qm create 122 --memory 32 --args "$root_args" --confine 1 &&
+    on node2 sh -ec 'cd /var/lib/vz; mkdir -p images/123; truncate -s 1M private.raw; chmod 600 private.raw
+        qemu-img create -q -f qcow2 -F raw -b "$PWD/private.raw" images/123/vm-123-disk-0.qcow2' &&
+    on node2 qm create 123 --memory 32 --virtio0 local:123/vm-123-disk-0.qcow2 "${guest_idle[@]}" > /dev/null
+ok "VMs with args and a TPM run on the release" || exit
+with_tpm=$(processes 120 121)
+restarts() { on "$1" sh -ec 'qm stop "$0"; qm start "$0"' "$2" 2>&1; } # NODE VMID
+exempt_vms() { on node1 sh -c 'grep -l "^confine: 0" /etc/pve/nodes/*/qemu-server/*.conf' | grep -oE '[0-9]{3}' | sort | xargs; }
+
 before=$(processes 100 101 500) stored=$(configuration node2)
 
 # The procedure of docs/guide/upgrade.md for the first node. The others are upgraded with HA armed.
@@ -75,6 +93,7 @@ same "$(processes 100 101 500)" "$before" "no VM was restarted"
 is "$(on node2 pvecm status)" "*Cluster version:  5*6 waits for: node1 (release 0.5.0), node3 (release 0.5.0)*" "pvecm status names the older nodes"
 is "$(new_option node2)" "*needs cluster version 6*node1 (release 0.5.0), node3 (release 0.5.0)*" "a new option is refused with their names"
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
+on node2 sh -ec 'qm start 122; qm start 123; qm stop 122; qm stop 123' > /dev/null; ok "the new node starts VMs that need root"
 ticket=$(login node1)
 same "$(ticket_status node2 "$ticket") $(ticket_status node1 "$(login node2)")" "200 200" "the releases accept each other's tickets"
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
@@ -97,6 +116,15 @@ upgrade node1 && runs_on node1 500; ok "node1 is upgraded" || exit
 is "$(cluster_version node1) $(new_option node1)" "5 *First upgrade node3 (release 0.5.0)*" "the last node holds the version back"
 upgrade node3 && agree_on_writes; ok "node3 is upgraded" || exit
 same "$(for node in $(lab_nodes); do cluster_version "$node"; done | xargs)" "6 6 6" "the cluster version has risen"
+soon 90 "120 122 123" "the VMs that need root get confine: 0" exempt_vms
+within 90 on node1 sh -c '! grep -q confine /etc/pve/datacenter.cfg'; ok "the cluster's option is removed"
+is "$(on node1 pvesh get /cluster/log --output-format json)" "*VM 120 *confine: 0*" "the cluster's log lists them"
+same "$(processes 120 121)" "$with_tpm" "the VMs with a TPM have kept running"
+soon 30 "*VM 121 is not confined*" "the other one is a finding" on node2 pvecm doctor --output-format json
+on node1 qm migrate 121 node3 --online > /dev/null; is "$(confinement node3 121)" "@(full|partial the kernel has no Landlock*)" "until it migrates"
+said=$(restarts node1 120 && restarts node3 121 && restarts node2 122 && restarts node2 123); ok "each of them starts again"
+isnt "$said" "*new TPM*" "with its TPM"
+on node3 qm stop 121 && on node2 sh -ec 'qm stop 122; qm stop 123'
 new_option node1; is "$(configuration node1)" "*affinity negative*" "the new option is stored"
 same "$(ticket_status node3 "$ticket")" 200 "a ticket of the release still works"
 api node3 /access/ticket -X DELETE -b "PVEAuthCookie=$ticket" > /dev/null; same "$(ticket_status node3 "$ticket")" 401 "until it logs out"

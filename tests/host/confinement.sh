@@ -22,9 +22,9 @@ writes_on() { # NODE VMID BOOT: it is confined there, and writes to its disk
 
 for storage in "${storages[@]}"; do
     vmid=${vmids[$storage]}
-    counter_create node3 "$vmid" "$storage" --net0 virtio,bridge=vmbr0 && on node3 qm start "$vmid" >&2
+    counter_create node3 "$vmid" "$storage" --net0 virtio,bridge=vmbr0 --confine 0 && on node3 qm start "$vmid" >&2
     ok "$storage: an unconfined VM runs" || exit
-    on node3 qm set "$vmid" --confine 1 >&2 && on node3 qm migrate "$vmid" node2 --online --with-local-disks 1 >&2 && writes_on node2 "$vmid" 1
+    on node3 qm set "$vmid" --delete confine >&2 && on node3 qm migrate "$vmid" node2 --online --with-local-disks 1 >&2 && writes_on node2 "$vmid" 1
     ok "$storage: a migration confines it"
     is "$(on node2 ls -l "/proc/$(qemu_pid node2 "$vmid")/fd")" "*/dev/vhost-net*" "$storage: it has vhost"
     is "$(on node2 ls -l "/proc/$(qemu_pid node2 "$vmid")/fd")" "*kvm-vcpu*" "$storage: and KVM"

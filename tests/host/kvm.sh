@@ -142,6 +142,7 @@ step_passthrough() {
         linux_create node1 102 nfs4 '' --hostpci0 mapping=nic && on node1 qm start 102
     ok "a VM starts with the first NIC of a mapping" || return
     same "$(driver_of 00:10.0)" vfio-pci        "the NIC is bound to vfio-pci"
+    is "$(on node1 qm status 102 --verbose)" "*confinement: full*" "and the VM is confined"
 
     on node1 sh -ec 'qm set 103 --delete args --hostpci0 mapping=nic > /dev/null; ip link set eth5 up'
     is "$(on node1 qm start 103 2>&1)" "*IOMMU group*network interface*" "the second is refused while the host uses its IOMMU group"

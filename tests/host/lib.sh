@@ -62,6 +62,9 @@ left_cgroups() {
     done' "$1"
 }
 
+# root_vms NODE: prints the QEMU and swtpm processes that run as root
+root_vms() { on "$1" pgrep -l -U 0 'qemu-system|^swtpm$' || true; }
+
 on_running_nodes() { # FUNCTION
     local node
     for node in $(lab status --json | jq -r '.nodes[] | select(.power == "on") | .node'); do "$1" "$node"; done
@@ -71,6 +74,8 @@ bed_end() {
     local status=$? limit=$((lab_failed == 0 ? 180 : 0))
     if [ "$status" -le 1 ]; then
         same "$(grep ' emulated ' "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log")" "" "every VM ran with KVM"
+        # These cases have VMs that other software has started.
+        [[ $0 =~ (import|upgrade|releases|rolling-update|update-package)\.sh$ ]] || same "$(on_running_nodes root_vms)" "" "every VM is confined"
         soon $limit "" "no daemon's descriptors or threads have grown" on_running_nodes grown_usage
         soon $limit "" "no cgroup of an ended VM is left" on_running_nodes left_cgroups
     fi

@@ -70,10 +70,6 @@ n pveum user add kim@pve --password secret-one1 && n sed -i /kim/d /etc/pve/priv
     n sh -c 'pveum user delete kim@pve && pveum user add kim@pve && pvecm erase-history user.cfg' > /dev/null
 is "$(revert "$change")|$(n grep kim /etc/pve/priv/shadow.cfg)" "*not brought back*|" "or a reused user name"
 
-n pvesh set /cluster/options --confine 1 && change=$(newest)
-is "$(as "$admin" /cluster/options -X PUT -d confine=0) $(as "$admin" /cluster/options -X PUT -d delete=confine) $(
-    as "$admin" /cluster/revisions -d "revision=$change")" "*only root* 403 *only root* 403 *only root* 403" "only root turns confinement off"
-
 n pvesm add restic vault --repository /mnt/shared/vault --password a-secret &&
     n pvesh create /cluster/backup --id config --schedule 2099-1-1 --config-storage vault && change=$(newest)
 is "$(as "$admin" /cluster/revisions -d "revision=$change" -d path=jobs.cfg)" "*only root* 403" "only root removes the job that saves the configuration"

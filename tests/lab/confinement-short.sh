@@ -7,16 +7,21 @@
 . "$(dirname "$0")/confinement-lib.sh"
 lab_up 2
 
-advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "confinement") | .remedy'; }
-is "$(advice)" "*--confine 1*" "the doctor advises confinement"
-guest_create_idle node1 100 --virtio0 shared:0.01,format=qcow2 --scsihw virtio-scsi-pci --scsi0 shared:0.01 > /dev/null &&
-    on node1 pvesh set /cluster/options --confine 1 && on node1 qm start 100 > /dev/null
-ok "a VM with args starts" || exit
-same "$(advice)" "" "the advice ends"
-is "$(confinement node1 100)" "none *args*qm set 100 --confine 1" "the cluster's option does not confine it"
+findings() { on "$1" pvecm doctor --output-format json | jq -r '[.findings[] | select(.check == "confinement") | .vmid] | join(" ")'; }
+needs_root='-netdev tap,id=own,script=/bin/true'
+guest_create_idle node1 100 --virtio0 shared:0.01,format=qcow2 --scsihw virtio-scsi-pci --scsi0 shared:0.01 --confine 0 > /dev/null &&
+    on node1 qm start 100 > /dev/null
+ok "an exempt VM starts" || exit
+is "$(confinement node1 100)" "none *confine: 0*" "it is not confined"
+soon 20 100 "which is a finding" findings node2
+on node1 qm set 100 --delete confine > /dev/null
+soon 30 100 "that stays while its QEMU is root" findings node2
+is "$(on node1 qm set 100 --args "$needs_root" 2>&1)" "*-netdev*confine: 0*" "args that need root are refused"
+is "$(on node1 qm create 101 --args "$needs_root" 2>&1)" "*-netdev*confine: 0*" "also for a new VM"
 
-on node1 qm set 100 --confine 1 > /dev/null && on node1 qm migrate 100 node2 --online 1 --bwlimit 100000 > /dev/null
-ok "with its own option it migrates, over one connection" || exit
+on node1 qm migrate 100 node2 --online 1 --bwlimit 100000 > /dev/null
+ok "the VM migrates, over one connection" || exit
+soon 20 "" "the finding ends" findings node1
 level=$(confinement node2 100)
 [[ $level == full || $level == "partial the kernel has no Landlock"* ]]; ok "and is confined: $level"
 same "$(privileges node2 "$(qemu_pid node2 100)")" "1900000100 0000000000000000 1 2" "QEMU has its own user, no capabilities, and a filter"
@@ -26,6 +31,8 @@ for file in /etc/pve/priv/authkey.key $([ "$level" != full ] || echo /mnt/shared
     is "$(on node2 qm monitor 100 "drive_add 0 file=$file,if=none,format=raw,readonly=on" 2>&1)" "*Permission denied*" "it cannot open $file"
 done
 
+on node2 sh -ec 'qm monitor 100 "screendump /run/screen.ppm"; grep -qa ^P6 /run/screen.ppm; rm /run/screen.ppm'; ok "root gets its screen as a file"
+
 on node2 sh -ec 'qm set 100 --scsi1 shared:0.01,format=raw --net1 virtio,bridge=vmbr0,queues=2
     qm disk move 100 virtio0 local --format qcow2 --delete 1; qm disk unlink 100 --idlist scsi1 --force 1' > /dev/null
 ok "devices are plugged, and a disk moves"
@@ -33,15 +40,22 @@ same "$(open_images node2 100)" "$(on node2 qm config 100 | grep -o 'vm-100-[^,]
 
 on node2 sh -ec 'pveum user add confined@pve; pveum acl modify /vms/100 --users confined@pve --roles PVEVMAdmin'
 token=$(on node2 pveum user token add confined@pve test --privsep 0 --output-format json | jq -r '.["full-tokenid"] + "=" + .value')
-same "$(user_qemu node2 PUT 100/config confine=0) $(user_qemu node2 PUT 100/config delete=confine)" "403 403" \
-    "the VM's administrator cannot turn it off"
+same "$(user_qemu node2 PUT 100/config confine=0)" 403 "the VM's administrator cannot turn it off"
 same "$(user_qemu node2 POST 100/migrate 'target=node1&online=1&postcopy=1')" 403 "nor reduce it by post-copy"
-on node2 sh -ec 'qm create 101 --memory 32 --args -S --confine 0; qm snapshot 101 exempt; qm set 101 --delete args,confine
-    pveum acl modify /vms/101 --users confined@pve --roles PVEVMAdmin; pveum acl modify /vms/102 --users confined@pve --roles PVEVMAdmin' > /dev/null
-same "$(user_qemu node2 POST 101/snapshot/exempt/rollback start=0) $(user_qemu node2 POST 101/clone 'newid=102&snapname=exempt')" "403 403" \
-    "nor by a snapshot with args"
-is "$(on node2 sh -ec 'qm set 101 --confine 1; qm clone 101 102 --snapname exempt; qm config 102; qm destroy 101; qm destroy 102')" "*confine: 1*" \
-    "the clone of a snapshot gets the present option"
+on node2 sh -ec 'qm create 101 --memory 32 --args "$0" --confine 0; qm snapshot 101 exempt' "$needs_root" > /dev/null
+is "$(on node2 qm set 101 --delete confine 2>&1)" "*-netdev*confine: 0*" "a VM keeps the option while its args need it"
+on node2 qm set 101 --delete args,confine > /dev/null
+is "$(on node2 qm rollback 101 exempt 2>&1)|$(on node2 qm clone 101 102 --snapname exempt 2>&1)" "*confine: 0*|*confine: 0*" \
+    "a snapshot does not bring those args back"
+on node2 qm destroy 101 > /dev/null
+
+open_files() { on node2 find "/proc/$(qemu_pid node2 100)/fd" -printf '%l\n' | grep -cE 'deleted|/var/lib/|/mnt/'; }
+on node2 pvesr create-local-job 100-0 node1 --schedule yearly > /dev/null && within 60 job_copied_since node2 100-0 0 && within 30 on node2 pvesr run 100-0
+before=$(open_files)
+on node2 sh -ec 'qm suspend 100; pvesr run 100-0; pvesr run 100-0' > /dev/null; ok "the paused VM is replicated"
+same "$(open_files)" "$before" "which leaves no file open in QEMU"
+on node2 sh -ec 'qm resume 100; pvesr delete 100-0' > /dev/null 2>&1 && within 60 on node2 sh -c '! grep -q 100-0 /etc/pve/replication.cfg'
+
 on node2 qm set 100 --confine 0 > /dev/null
 same "$(user_qemu node2 PUT 100/config confine=1)" 200 "but on"
 on node2 rm /mnt/shared/public.raw

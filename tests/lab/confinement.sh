@@ -7,13 +7,12 @@
 # shellcheck source=tests/lab/confinement-lib.sh
 . "$(dirname "$0")/confinement-lib.sh"
 parts=("${@:2}")
-[ ${#parts[@]} -gt 0 ] || parts=(backing untrusted vmdk locks firmware args folders postcopy nfs iscsi)
+[ ${#parts[@]} -gt 0 ] || parts=(backing untrusted vmdk locks firmware args folders postcopy nfs iscsi conversion)
 servers=$(printf '%s\n' "${parts[@]}" | grep -xE 'nfs|iscsi|rbd' | paste -sd ,)
 lab_up 2 ${servers:+--storage "$servers"}
-on node1 pvesh set /cluster/options --confine 1
 
 create() { on node1 qm create "$1" --memory 32 --vga none --scsihw virtio-scsi-pci --startup down=1 "${@:2}" > /dev/null; }
-idle() { create "$@" "${guest_idle[@]}" --confine 1; }
+idle() { create "$@" "${guest_idle[@]}"; }
 quietly() { # NODE COMMAND…: prints the output only of a failure
     local said
     said=$(on "$@" 2>&1) || { echo "# ${said//$'\n'/$'\n# '}"; return 1; }
@@ -130,22 +129,54 @@ part_firmware() {
 }
 
 part_args() {
-    on node1 sh -c 'mkdir -m 700 /var/lib/vz/secret; truncate -s 1M /var/lib/vz/secret/disk.raw'
-    create 130 --confine 1 --tpmstate0 local:1,version=v2.0 --args '-drive file=/var/lib/vz/secret/disk.raw,format=raw,if=virtio' &&
-        quietly node1 qm start 130
-    ok "a VM starts whose args name a file of root"
-    is "$(confinement node1 130)" "partial args does not work*Permission denied*CAP_DAC_OVERRIDE*" "the status says what it keeps"
-    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "-netdev tap,id=own,script=/bin/true,downscript=no"; qm start 130'
-    ok "it starts with args that need root and a script"
-    is "$(confinement node1 130)" "none args does not work*" "unconfined"
-    quietly node1 sh -ec 'qm stop 130; qm set 130 --delete args,confine; qm start 130'
-    same "$(confinement node1 130)" full "without args, the cluster's option confines it"
-    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "-device usb-host,vendorid=0x1234,productid=0x5678" --confine 1
-        qm start 130'
+    local secret=/var/lib/vz/secret args
+    on node1 sh -ec 'mkdir -m 700 "$0"; cd "$0"; umask 077; truncate -s 1M disk.raw cd.iso; echo hush > ignition
+        mkdir -p ../images/130; qemu-img create -q -f qcow2 ../images/130/base.qcow2 1M
+        qemu-img create -q -f qcow2 -F qcow2 -b base.qcow2 ../images/130/top.qcow2' $secret
+    args="-drive file=$secret/disk.raw,format=raw,if=virtio,id=own,cache=none -cdrom $secret/cd.iso -fw_cfg name=opt/a,file=$secret/ignition"
+    args+=" -drive if=virtio,format=qcow2,file=/var/lib/vz/images/130/top.qcow2 -serial file:$secret/serial"
+    args+=" -chardev null,id=quiet,logfile=$secret/log -qmp unix:$secret/qmp,server,nowait -netdev tap,id=own,ifname=own130,script=no,downscript=no"
+    create 130 --tpmstate0 local:1,version=v2.0 --args "$args" && quietly node1 qm start 130
+    ok "a VM starts whose args name files of root"
+    same "$(confinement node1 130)" full "it is fully confined"
+    on node1 qm monitor 130 'qemu-io own "write -P 5 0 4k"' > /dev/null
+    same "$(on node1 od -An -tu1 -N 1 $secret/disk.raw | xargs)" 5 "it writes to that disk"
+    is "$(on node1 python3 -c 'import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); print(s.recv(99))' $secret/qmp)" \
+        "*QMP*" "its socket responds"
+    same "$(on node1 ls $secret | xargs)" "cd.iso disk.raw ignition log qmp serial" "its logs exist"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "-device usb-host,vendorid=0x1234,productid=0x5678"; qm start 130'
     is "$(confinement node1 130)" "partial a USB device*" "a USB device limits the confinement"
-    quietly node1 sh -ec 'qm stop 130; qm set 130 --confine 0; qm start 130'
-    is "$(confinement node1 130) $(privileges node1 "$(qemu_pid node1 130)")" "none *confine: 0* 0 * 0 0" "its own option turns it off"
-    quietly node1 qm stop 130
+
+    args="-netdev tap,id=own,script=/bin/true,downscript=no"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "$0" --confine 0; qm start 130' "$args"
+    is "$(confinement node1 130) $(privileges node1 "$(qemu_pid node1 130)")" "none *confine: 0* 0 * 0 0" "args that need root run with confine: 0"
+    is "$(on node1 qm set 130 --delete args,confine 2>&1)" "*confine: 0*" "which stays while the VM runs with them"
+    quietly node1 sh -ec 'qm stop 130; sed -i /^confine:/d /etc/pve/qemu-server/130.conf'
+    is "$(on node1 qm start 130 2>&1) $(on node1 qm status 130)" "*--confine 0*stopped" "a file that was edited by hand gets no QEMU as root"
+    soon 30 "*VM 130 cannot start*" "and the doctor reports it" on node2 pvecm doctor --output-format json
+
+    quietly node1 sh -ec 'qm set 130 --confine 0; vzdump 130 --dumpdir /var/tmp --compress 0; qm set 130 --delete args,confine'
+    is "$(on node1 sh -c 'qmrestore /var/tmp/vzdump-qemu-130-*.vma 131 --confine 1' 2>&1)" "*confine: 0*" "a restore refuses such args too"
+
+    on node1 sh -ec '{ cat /etc/passwd; echo "anna:x:1900000130:100::/:/bin/false"; echo "tom:x:3000000130:100::/:/bin/false"; } > /run/passwd'
+    is "$(on node1 unshare --mount sh -ec 'mount --bind /run/passwd /etc/passwd; qm start 130' 2>&1)" "*4000000260*" "a user of the host has the VM's ID"
+    is "$(privileges node1 "$(qemu_pid node1 130)") $(privileges node1 "$(on node1 cat /run/qemu-server/130.swtpm.pid)") $(confinement node1 130)" \
+        "4000000260 * 4000000261 * full" "so QEMU and swtpm get their spare IDs"
+    quietly node1 qm migrate 130 node2 --online 1 --with-local-disks 1; ok "it migrates"
+    quietly node2 qm stop 130
+}
+
+part_conversion() {
+    exempt() { on node1 sh -c 'grep -l "^confine: 0" /etc/pve/nodes/*/qemu-server/18?.conf' | grep -oE '18[0-9]' | sort | xargs; }
+    convert() { on node1 touch /etc/pve/priv/conversion && within 90 on node1 test ! -e /etc/pve/priv/conversion; }
+    idle 180 && idle 181 --confine 1 && on node2 sh -ec 'echo "args: -serial pty" > /etc/pve/qemu-server/182.conf
+        cd /var/lib/vz; mkdir -p images/183; truncate -s 1M private.raw; chmod 600 private.raw
+        qemu-img create -q -f qcow2 -F raw -b "$PWD/private.raw" images/183/vm-183-disk-0.qcow2
+        echo "scsi0: local:183/vm-183-disk-0.qcow2" > /etc/pve/qemu-server/183.conf' && caught_up node1 && convert
+    same "$(exempt)" "182 183" "the conversion exempts the VMs that need root"
+    on node1 sh -c 'echo "confine: 0" >> /etc/pve/datacenter.cfg' && convert
+    same "$(exempt)" "180 182 183" "and those that follow the cluster's confine: 0"
+    isnt "$(on node1 cat /etc/pve/datacenter.cfg)" "*confine*" "which it removes"
 }
 
 part_folders() {
@@ -157,7 +188,7 @@ part_folders() {
 }
 
 part_postcopy() {
-    guest_create node1 140 --confine 1 --virtio0 shared:0.0625 > /dev/null && quietly node1 qm start 140 && guest_write 140 "paid 17 EUR"
+    guest_create node1 140 --virtio0 shared:0.0625 > /dev/null && quietly node1 qm start 140 && guest_write 140 "paid 17 EUR"
     ok "a confined Linux guest writes to its disk"
     same "$(confinement node1 140)" full "with a kernel in its args"
     quietly node1 qm migrate 140 node2 --online 1 --postcopy 1; ok "it migrates with post-copy allowed"

@@ -51,7 +51,7 @@ on node1 sh -ec 'sed "s/^root:[^:]*:/root:!:/" /run/shadow > /etc/shadow'
 on_terminal --dry-run 1 < /dev/null
 is "$(< "$screen")" "*root has no password*dry run*" "a dry run reports that root is locked"
 isnt "$(< "$screen")" "*]: *" "and asks no questions"
-is "$(on node1 pvecm setup --bridge 0 --confine 0 --yes 1 2>&1)" "*was armed with 4 s and disarmed*passwd root*pveum user add*" \
+is "$(on node1 pvecm setup --bridge 0 --yes 1 2>&1)" "*was armed with 4 s and disarmed*passwd root*pveum user add*" \
     "a setup tries the watchdog, and prints how to get a login"
 : > "$screen"
 type_answers Disks none 'Create an admin' yes 'Name of' ada@pam 'one word' ada 'Password,' a-long-secret Retype a-long-secret | on_terminal

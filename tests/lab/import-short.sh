@@ -27,6 +27,11 @@ same "$(sed -n 's/: cache=writeback.*uses cache=none$//p' <<< "$report" | xargs)
     "the report names the disks whose cache mode HA changes"
 is "$report" "*VM 105: net0 has trunks, so bridge 'vmbr0' must be VLAN-aware*" "and what it cannot check of a bridge"
 is "$report" "*VM 103: virtio0: storage 'far' is not available on node 'node1'*Changes:*" "and what the check of a start refuses"
+on node1 sh -ec 'mkdir -p $0/nodes/node1/qemu-server; cd $0/nodes/node1/qemu-server
+    echo "args: -netdev tap,id=own" > 106.conf; echo "args: -cpu host" > 107.conf' /tmp/args
+is "$(import /tmp/args)|$(on node1 sh -c 'grep -l "^confine: 0" /etc/pve/qemu-server/*')" "*VM 106 *confine: 0*|/etc/pve/qemu-server/106.conf" \
+    "an import exempts and lists the VM whose args need root"
+import --abort > /dev/null
 is "$(import $old/config.db)" "*Imported * files*" "an import"
 import --abort > /dev/null && has_no_vms; ok "is undone by --abort"
 

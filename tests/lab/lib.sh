@@ -181,7 +181,6 @@ lab_up() { # NODES [options of up]
     fi
     [[ " $* " != *" --installer "* ]] || return 0 # hosts of the test bed without Quorate
     [[ " $* " =~ \ --(no-cluster|profile\ classic)\  ]] || lab_set_tolerance node1 || { lab_result 1 "the tolerance is set"; exit 1; }
-    [ "${CONFINE:-}" != 1 ] || [[ " $* " == *" --no-cluster "* ]] || on node1 pvesh set /cluster/options --confine 1
     for node in $(lab_nodes); do
         within 60 on "$node" test -e "/etc/pve/nodes/$node/pve-ssl.pem"
         [[ " $* " == *" --no-cluster "* ]] || caught_up "$node"
@@ -352,20 +351,16 @@ guest_boot() {
     echo "-kernel $folder/vmlinuz -initrd $folder/initrd.img -append \"console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr noreplace-smp initcall_blacklist=trace_eval_init,tracer_init_tracefs,slab_sysfs_init maxcpus=1 hb=/dev/vda ip=$(guest_address "$vmid")/24${*:+ $*}\" -m 134225920B"
 }
 
-# With CONFINE=1 a test runs on confined VMs. One with args needs the option itself.
-guest_confine=()
-[ "${CONFINE:-}" != 1 ] || guest_confine=(--confine 1)
-
 # guest_create NODE VMID [more options of qm create]: one that beats, on shared storage
 guest_create() {
     local node=$1 vmid=$2; shift 2
     on "$node" qm create "$vmid" --name "guest$vmid" --memory 128 --cpu Nehalem --serial0 socket \
-        --virtio0 shared:1,cache=none --net0 virtio,bridge=vmbr0 --args "$(guest_boot "$vmid")" "${guest_confine[@]}" "$@"
+        --virtio0 shared:1,cache=none --net0 virtio,bridge=vmbr0 --args "$(guest_boot "$vmid")" "$@"
 }
 
 # Options of `qm create` for a guest without a system. Left to itself, its firmware would look for one again and
 # again, with a fifth of a processor.
-guest_idle=(--args '-boot reboot-timeout=-1 -global virtio-net-pci.romfile=' "${guest_confine[@]}")
+guest_idle=(--args '-boot reboot-timeout=-1 -global virtio-net-pci.romfile=')
 
 # guest_create_idle NODE VMID [more options]: where a process is all that matters. It hears no power button.
 guest_create_idle() {

@@ -32,7 +32,7 @@ has_worker() { restore_pid "$1" > /dev/null; }
 power_cycle() { lab power off node1 && lab power on node1 && within 120 node_has_booted node1 && within 120 lab_is_whole && caught_up node1; }
 
 case_kills() {
-    begin 101 --confine 1 && write 101 2 '2052k 8k'; ok "a confined VM writes during its live restore" || return
+    begin 101 && write 101 2 '2052k 8k'; ok "a confined VM writes during its live restore" || return
     pid=$(restic_pid 101) qemu=$(guest_pid 101)
     is "$(n cat "/proc/$pid/cgroup")" "*/101" "restic runs in the VM's gate"
     n kill -KILL "$pid"

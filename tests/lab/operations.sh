@@ -4,7 +4,7 @@
 #   operations.sh BUILD                      a seeded sample of each part; SEED chooses another
 #   operations.sh BUILD interrupt|pairs|failover [OPTIONS of operations.py]
 #   operations.sh BUILD single               only the cases of operations_single.py
-# Three VMs in four are confined; with CONFINE=1 all are, and with CONFINE=0 none. One in three has dirty bitmaps for backups.
+# One VM in four has confine: 0. One in three has dirty bitmaps for backups.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 part=${2:-sample}
@@ -16,7 +16,7 @@ on node1 pvesm add restic vault --repository /mnt/shared/vault --password secret
 ok "a storage for incremental backups is added" || exit
 
 cases() { # NODE KIND [options]
-    on "$1" env "CONFINE=${CONFINE:-}" python3 -B "$here/operations.py" "$here/../../docs/reference/operations.md" \
+    on "$1" python3 -B "$here/operations.py" "$here/../../docs/reference/operations.md" \
         "$(realpath "$QUORATE_BUILD")/tests/lab/journal-fault.so" "${@:2}" --seed "${SEED:-1}" "${more[@]}" 2>&1
 }
 

@@ -61,7 +61,7 @@ class Vm:
 
     def __init__(self, vmid, storage="local"):
         self.id, self.other, self.storage = vmid, vmid + 1, storage
-        self.is_confined = int(os.environ.get("CONFINE") or zlib.crc32(str(vmid).encode()) % 4 > 0) == 1
+        self.is_confined = zlib.crc32(str(vmid).encode()) % 4 > 0
         self.is_tracked = zlib.crc32(str(vmid).encode()) // 4 % 3 == 0  # it has incremental backups
         self.value = 1
         self.values = {1}  # that a disk may have at 1 MiB: all have the same

@@ -15,7 +15,7 @@ records_create() {
     cc -O2 -static -o "$sync_dir/root/bin/beat" "$(dirname "${BASH_SOURCE[0]}")/sync-records.c" || return
     { cat "$image/initrd.img"; (cd "$sync_dir/root" && echo bin/beat | cpio -o -H newc --quiet | gzip -1); } > "$sync_dir/initrd.img"
     : > "$records"
-    on "$node" qm create 100 --memory 128 --cpu Nehalem --serial0 socket "${guest_confine[@]}" "$@" \
+    on "$node" qm create 100 --memory 128 --cpu Nehalem --serial0 socket "$@" \
         --args "$(guest_boot 100 | sed "s|$image/initrd.img|$sync_dir/initrd.img|") -chardev file,id=records,path=$records,append=on -device isa-debugcon,chardev=records" > /dev/null
 }
 

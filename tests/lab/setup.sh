@@ -55,8 +55,6 @@ before=$(state node1)
 is "$(setup "${create[@]}" --yes 1)" "*nothing to do*pvecm token*--join TOKEN --zfs*exit 0" "a second run has no steps"
 is "$(setup node1 --yes 1)" "*pvecm token*exit 0" "a run without --create also says how to add a node"
 same "$(state node1)" "$before" "and changes nothing"
-is "$(answer node1 none yes) $(state node1)" "*Confine VMs*exit 0*confine: 1*" "a terminal offers confinement"
-is "$(setup node1 --confine 0 --yes 1) $(state node1)" "*==> leave*unconfined*exit 0*confine: 0*" "a script has an option for it"
 
 # Before node2 joins: lab hosts see each other's loop devices, and it would claim this pool.
 on node1 pvesm remove local-zfs && within 30 on node1 zpool export local-zfs

@@ -54,7 +54,7 @@ fi
 
 # --- each command ends its finding
 for node in $(lab_nodes); do on "$node" mount -t tmpfs backups /var/backups; done
-for kind in vm-stays-down no-backup-job no-backup no-config-backup config-not-backed-up watchdog-untested confinement; do
+for kind in vm-stays-down no-backup-job no-backup no-config-backup config-not-backed-up watchdog-untested; do
     own='select((.node // "node1") == "node1")'
     soon 60 "?*" "$kind has a command" finding $kind "$own | .command // empty"
     on node2 sh -c "$lab_said" > /dev/null 2>&1; ok "it succeeds: $lab_said"

@@ -71,8 +71,8 @@ def start_witness(cluster):
 def create_vm(world, vm):
     cluster, root, vmid, node = world.cluster, world.as_root, vm["vmid"], vm["node"]
     options = vm_options(vm) | (linux_options(cluster) if vm["agent"] else {}) | vm.get("options", {})
-    if world.confines and vmid % 4 != 3:  # all VMs have args, so the others stay unconfined
-        options["confine"] = 1
+    if world.confines:  # release 0.5.0 needs the 1 beside args
+        options["confine"] = int(vmid % 4 != 3)
     if vm["storage"] == "iscsi":
         number = world.setup["vms"].index(vm) + 1
         with (cluster.directory / f"servers/iscsi/lun{number}.raw").open("r+b") as lun:
@@ -112,14 +112,9 @@ def create_vm(world, vm):
         root("POST", "/cluster/ha/resources", sid=f"vm:{vmid}", state="started", **vm.get("ha_options", {}))
 
 
-def enable_confinement(world):
-    try:
-        world.cluster.change("node1", "PUT", "/cluster/options", confine=1)
-    except Refused as error:
-        if "not defined in schema" not in str(error):  # what an older release says
-            raise
-        return False
-    return True
+def has_confinement(world):
+    """Releases before 0.5.0 lack the option confine."""
+    return "--confine" in world.cluster.on("node1", "qm", "help", "set", "--verbose")
 
 
 def add_vault(world):
@@ -173,7 +168,7 @@ def build(world):
     root("PUT", "/cluster/sdn")
     if setup.get("options"):
         root("PUT", "/cluster/options", **setup["options"])
-    world.confines = enable_confinement(world)
+    world.confines = has_confinement(world)
     world.backup_storages = add_vault(world)
     root("POST", "/cluster/firewall/ipset", name="drawn")
     root("PUT", "/cluster/firewall/options", enable=1, policy_in="ACCEPT")

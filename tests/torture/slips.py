@@ -137,7 +137,7 @@ class SlipRun(EventRun):
         """Its guest has no system, and so costs no CPU time. A disk without a volume gets one, which must read as zero."""
         options = ["--memory", 32, "--vga", "none", "--tablet", 0, "--startup", "down=1",
                    "--args", f"-boot reboot-timeout=-1 {setup.memory_args(32)}"]
-        options += ["--confine", 1] if self.world.confines and vm.vmid % 4 != 3 else []
+        options += ["--confine", int(vm.vmid % 4 != 3)] if self.world.confines else []
         for key, disk in vm.disks.items():
             options += [f"--{key}", disk.volume or f"{storage}:{account.SIZE_GIB},format={image_format}"]
         if not self.attempt(vm.node, "qm", "create", vm.vmid, *options):

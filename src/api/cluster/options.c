@@ -179,23 +179,6 @@ report_kept(ApiCall *call, const OptionArgs *args, const char *before)
     }
 }
 
-static bool
-is_on(const char *value)
-{
-    bool on = false;
-
-    return value != NULL && q_parse_bool(value, &on) && on;
-}
-
-bool
-api_options_check_confine(ApiCall *call, const char *text, const char *value, GError **error)
-{
-    g_autofree char *present = datacenter_value(text, "confine");
-
-    return api_is_root(call) || !is_on(present) || is_on(value)
-           || q_set_error(error, Q_ERROR_DENIED, "only root can turn off the confinement of VMs");
-}
-
 static JsonNode *
 set_run(ApiCall *call, const void *data, GError **error)
 {
@@ -214,12 +197,7 @@ set_run(ApiCall *call, const void *data, GError **error)
         }
     }
     g_autofree char *before = datacenter_text(cfs);
-    const char *confine =
-        args->options != NULL ? g_hash_table_lookup(args->options, "confine") : NULL;
-    bool changes_confine =
-        confine != NULL
-        || (args->delete != NULL && g_strv_contains((const char *const *)args->delete, "confine"));
-    if (cfs == NULL || (changes_confine && !api_options_check_confine(call, before, confine, error))
+    if (cfs == NULL
         || !datacenter_update(cfs, args->options, args->delete, is_client(call), error)) {
         return NULL;
     }

@@ -63,7 +63,6 @@ static const ApiParam setup_params[] = {
     OPTION(pin_nics, API_BOOLEAN, API_NAME("pin-nics"), .def = "1", .doc = "Pin the present name of each NIC to its MAC address."),
     OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
            .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
-    OPTION(confine, API_BOOLEAN, .doc = "Set the cluster option confine, which confines the QEMU of each VM."),
     OPTION(yes, API_BOOLEAN, .def = "0", .doc = "Ask no questions."),
     OPTION(dry_run, API_BOOLEAN, API_NAME("dry-run"), .def = "0", .doc = "Print the plan, and change nothing."),
     { 0 },

@@ -7,6 +7,7 @@
 #include "guest/device/hook_script.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/volume/attach.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/machine.h"
@@ -537,6 +538,19 @@ named_keys(const SetArgs *args)
     return g_strv_builder_end(builder);
 }
 
+/* A migration uses the args that the VM runs with, and a failover those that are pending. */
+static bool
+check_exemption(const Setting *setting, const GuestSection *wanted, GError **error)
+{
+    g_autoptr(GuestConfig) stored = guest_config_parse(setting->file->text);
+    g_autoptr(GError) cause = NULL;
+
+    return !guest_is_exempt(guest_config_main(stored))
+           || (guest_confine_check(wanted, wanted, &cause)
+               && guest_confine_check(wanted, guest_config_main(setting->file->config), &cause))
+           || qemu_blame(setting->call, error, "confine", cause->message);
+}
+
 /* A failover applies the pending changes too, and nobody is there to correct them. */
 static bool
 check_next_start(const Setting *setting, GError **error)
@@ -617,6 +631,7 @@ change_config(Setting *setting, GError **error)
                || !guest_get_bool(guest_config_main(effective), "template", false)
                || guest_ha_check_template(setting->cfs, args->vmid, error))
            && check_boot_devices(setting, guest_config_main(effective), error)
+           && check_exemption(setting, guest_config_main(effective), error)
            && check_replicated(setting, guest_config_main(effective), error)
            && (args->delete == NULL
                || guest_disks_check_drop(setting->set, setting->cfs, args->vmid,

@@ -1,7 +1,6 @@
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
 #include "cfs/client/queries.h"
-#include "guest/power/confine.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "cfs/client/cluster_version.h"
@@ -105,19 +104,6 @@ add_cpu_offer(JsonObject *answer, const IncomingArgs *args)
     }
 }
 
-/* A confined QEMU must not get the node's TLS key, so the source then asks for `psk`. */
-static void
-add_confinement(JsonObject *answer, CfsClient *cfs, const IncomingArgs *args)
-{
-    g_autoptr(GuestFile) file =
-        args->source != NULL ? guest_file_read(cfs, args->source, args->vmid, NULL) : NULL;
-
-    if (file != NULL && cluster_version_at_least(cfs, 5)) {
-        json_object_set_boolean_member(
-            answer, "confines", guest_will_be_confined(cfs, guest_config_main(file->config)));
-    }
-}
-
 static JsonNode *
 state_run(ApiCall *call, const void *data, GError **error)
 {
@@ -140,7 +126,8 @@ state_run(ApiCall *call, const void *data, GError **error)
         json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
         add_cpu_offer(answer, args);
         json_object_set_int_member(answer, "channels", channels_of_this_node());
-        add_confinement(answer, cfs, args);
+        /* The source then uses a pre-shared key. A confined QEMU must not get the node's key. */
+        json_object_set_boolean_member(answer, "confines", TRUE);
     }
     if (task != NULL) {
         json_object_set_object_member(answer, "task", task);

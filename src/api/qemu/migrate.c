@@ -134,7 +134,8 @@ check_postcopy(ApiCall *call, const MigrateArgs *args, GError **error)
     }
     g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     return file != NULL
-           && (!guest_will_be_confined(api_cfs(call, NULL), guest_config_main(file->config))
+           && (!guest_will_be_confined(api_cfs(call, NULL), args->vmid,
+                                       guest_config_main(file->config))
                || q_set_error(error, Q_ERROR_DENIED,
                               "only root can reduce the confinement of a VM, as 'postcopy' does"));
 }

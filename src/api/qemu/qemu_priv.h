@@ -45,9 +45,9 @@ bool qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error);
 bool qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
                     const char *value, const char *present, GError **error);
 
-/** qemu_check_snapshot_confinement: may the caller roll back to, or clone, @snapshot of @file? */
-bool qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file, const char *snapshot,
-                                     GError **error);
+/** qemu_check_snapshot_confinement: a rollback or clone keeps the present option `confine`. Can the
+ * VM start with the args of @snapshot? */
+bool qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot, GError **error);
 
 /** qemu_check_network: may the caller use the bridge that @value (nullable) of a `netN` names? */
 bool qemu_check_network(ApiCall *call, const char *value, GError **error);

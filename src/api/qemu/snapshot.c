@@ -5,7 +5,7 @@
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/disk/snapshot.h"
-#include "guest/power/confine.h"
+#include "guest/core/confine_rule.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/points.h"
@@ -240,21 +240,12 @@ static const ApiParam rollback_params[] = {
 };
 
 bool
-qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file, const char *snapshot,
-                                GError **error)
+qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot, GError **error)
 {
     const GuestSection *section = guest_config_snapshot(file->config, snapshot);
-    g_autoptr(GuestConfig) next = guest_config_effective(file->config);
-    bool by_default = guest_confine_by_default(api_cfs(call, NULL));
 
-    /* A rollback also drops a pending removal of `args`. */
-    return api_is_root(call) || section == NULL
-           || !(guest_confine_ends_with(guest_config_main(file->config), section, by_default)
-                || guest_confine_ends_with(guest_config_main(next), section, by_default))
-           || q_set_error(error, Q_ERROR_DENIED,
-                          "only root can reduce the confinement of a VM: snapshot '%s' has the "
-                          "option args. To keep the VM confined, first run: qm set %u --confine 1",
-                          snapshot, file->vmid);
+    return section == NULL || guest_confine_check(guest_config_main(file->config), section, error)
+           || q_prefix_error(error, "snapshot '%s' of VM %u: ", snapshot, file->vmid);
 }
 
 static bool
@@ -264,7 +255,7 @@ rollback_prepare(ApiCall *call, const void *data, GError **error)
     g_autoptr(GuestFile) file =
         exists_prepare(call, data, error) ? api_read_vm(call, args->vmid, error) : NULL;
 
-    return file != NULL && qemu_check_snapshot_confinement(call, file, args->snapname, error);
+    return file != NULL && qemu_check_snapshot_confinement(file, args->snapname, error);
 }
 
 static JsonNode *

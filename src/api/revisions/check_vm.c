@@ -2,6 +2,7 @@
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "guest/volume/attach.h"
@@ -85,6 +86,8 @@ check_options(const Check *check, GError **error)
                            "%s: the VM is replicated, and this disk cannot be", foreign);
     }
     return qemu_check_section(api_ops(check->revert->call), then, changed, error)
+           && (!guest_is_exempt(now)
+               || (guest_confine_check(then, then, error) && guest_confine_check(then, now, error)))
            && (!g_hash_table_contains(changed, "boot") || guest_check_boot(then, false, error));
 }
 

@@ -145,14 +145,6 @@ revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error)
         && !require_below(call, "/storage", "Datastore.AllocateSpace", error)) {
         return false;
     }
-    if (strcmp(write->key, "datacenter.cfg") == 0) {
-        g_autofree char *old = history_text(write->current), *new = history_text(write->result);
-        g_autofree char *confine = datacenter_value(new, "confine");
-
-        if (!api_options_check_confine(call, old, confine, error)) {
-            return false;
-        }
-    }
     bool is_whole_vm = history_kind(write->key) == HISTORY_VM
                        && (write->current == NULL || g_bytes_get_size(write->current) == 0
                            || write->result == NULL);

@@ -32,11 +32,10 @@ make_directory(const char *path, uid_t owner, gid_t group, mode_t mode, GError *
 }
 
 bool
-confinement_begin(uint32_t vmid, GError **error)
+confinement_begin(uint32_t vmid, uid_t id, GError **error)
 {
     g_autofree char *directory = confinement_path(vmid, "");
     g_autofree char *sockets = confinement_path(vmid, CONFINEMENT_SOCKETS);
-    uid_t id = CONFINEMENT_QEMU_IDS + vmid;
     struct stat parent;
 
     /* It was created with the umask of the first VM's start. */
@@ -81,6 +80,15 @@ confinement_is_active(uint32_t vmid)
     return access(directory, F_OK) == 0;
 }
 
+uid_t
+confinement_user(uint32_t vmid)
+{
+    g_autofree char *directory = run_path(vmid, "confined");
+    struct stat found;
+
+    return stat(directory, &found) == 0 ? found.st_gid : (uid_t)-1;
+}
+
 char *
 confinement_write(uint32_t vmid, const char *name, const char *data, size_t length, GError **error)
 {
@@ -94,7 +102,7 @@ confinement_write(uint32_t vmid, const char *name, const char *data, size_t leng
 bool
 confinement_share_socket(uint32_t vmid, const char *path, GError **error)
 {
-    return !confinement_is_active(vmid) || lchown(path, CONFINEMENT_QEMU_IDS + vmid, -1) == 0
+    return !confinement_is_active(vmid) || lchown(path, confinement_user(vmid), -1) == 0
            || q_set_error_errno(error, errno, "cannot give VM %u access to '%s'", vmid, path);
 }
 
@@ -118,7 +126,7 @@ confinement_take_socket(uint32_t vmid, const char *path, GError **error)
     if (rename(place, taken) != 0 || lstat(taken, &found) != 0) {
         return q_set_error_errno(error, errno, "VM %u: QEMU has not created '%s'", vmid, place);
     }
-    if (!S_ISSOCK(found.st_mode) || found.st_uid != CONFINEMENT_QEMU_IDS + vmid) {
+    if (!S_ISSOCK(found.st_mode) || found.st_uid != confinement_user(vmid)) {
         return q_set_error(error, Q_ERROR_DENIED, "VM %u: '%s' is not a socket of its QEMU", vmid,
                            place);
     }
@@ -173,8 +181,9 @@ confinement_status(uint32_t vmid, char **reason)
         *reason = NULL;
         return CONFINEMENT_FULL;
     }
-    *reason = *text != '\0' ? g_strjoinv("; ", lines)
-                            : g_strdup("confinement was off when its QEMU started");
+    *reason = *text != '\0'
+                  ? g_strjoinv("; ", lines)
+                  : g_strdup("an earlier release or another program has started its QEMU");
     return is_active || access(filter, F_OK) == 0 ? CONFINEMENT_PARTIAL : CONFINEMENT_NONE;
 }
 

@@ -14,12 +14,10 @@
 #define CONFINEMENT_TLS "tls"
 #define CONFINEMENT_USB "usb" /* exists if QEMU may open USB devices */
 
-/* Above the ranges that Debian and systemd assign. The group ID is the same number. */
-#define CONFINEMENT_QEMU_IDS 1900000000U /* plus the VMID; by itself the group of shared memory */
-#define CONFINEMENT_TPM_IDS 3000000000U  /* plus the VMID */
-
-/** confinement_begin: creates the directory. From then on the VM counts as confined. */
-bool confinement_begin(uint32_t vmid, GError **error);
+/** confinement_begin: creates the directory for a QEMU with the user @id (user_ids.h). From then on
+ *  the VM counts as confined. */
+bool confinement_begin(uint32_t vmid, uid_t id, GError **error);
+uid_t confinement_user(uint32_t vmid);  /* that @id; -1 if the VM is not confined */
 void confinement_remove(uint32_t vmid); /* the directory and the status */
 
 /** confinement_is_active: whether QEMU has its own user ID, and needs descriptors for its files */

@@ -4,5 +4,5 @@ guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, needs_dep
 guest_layers = []
 
 guest_layers += static_library('guest-confine',
-  'confinement.c', 'passing.c', 'passing_block.c', 'restriction.c',
+  'confinement.c', 'passing.c', 'passing_block.c', 'passing_files.c', 'user_ids.c', 'restriction.c',
   dependencies: guest_deps)

@@ -23,10 +23,11 @@ struct Passing {
     bool (*add_node)(Passing *passing, JsonObject *node, GError **error);
     /* (nullable): lets QEMU open the files in @directory by name. Only a start can do that. */
     void (*allow_directory)(Passing *passing, const char *directory);
+    /* (nullable): takes @fd, a memfd. Returns: (transfer full): a path by which QEMU opens it */
+    char *(*add_memory)(Passing *passing, int fd, GError **error);
 
     bool is_unconfined;
-    bool has_nfs;       /* (out): QEMU is an NFS client */
-    bool has_unchecked; /* (out): an image may name files that root has not accepted */
+    bool has_nfs; /* (out): QEMU is an NFS client */
 };
 
 /** passing_fd: takes @fd, which is @path opened for the block node @node or (NULL) for a device.

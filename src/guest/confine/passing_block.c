@@ -65,8 +65,11 @@ static bool
 pass_file(Passing *passing, JsonObject *node, Mode mode, GError **error)
 {
     const char *path = file_name_of(node);
-    int fd = open_volume_file(
-        path, (mode.read_only ? O_RDONLY : O_RDWR) | (mode.direct ? O_DIRECT : 0), error);
+    bool may_be_empty = strcmp(q_json_string(node, "driver", ""), "host_cdrom") == 0;
+    int fd = open_volume_file(path,
+                              (mode.read_only ? O_RDONLY : O_RDWR) | (mode.direct ? O_DIRECT : 0)
+                                  | (may_be_empty ? O_NONBLOCK : 0),
+                              error);
 
     if (fd < 0) {
         return false;
@@ -76,8 +79,11 @@ pass_file(Passing *passing, JsonObject *node, Mode mode, GError **error)
 
         json_object_set_string_member(node, "node-name", name);
     }
+    int seals = passing->add_memory != NULL ? fcntl(fd, F_GET_SEALS) : -1;
     g_autofree char *fdset =
-        passing_fd(passing, q_json_string(node, "node-name", ""), path, fd, error);
+        seals > 0 && (seals & F_SEAL_GROW)
+            ? passing->add_memory(passing, fd, error)
+            : passing_fd(passing, q_json_string(node, "node-name", ""), path, fd, error);
     if (fdset != NULL) {
         json_object_set_string_member(node, "filename", fdset);
     }
@@ -205,7 +211,6 @@ add_links(Passing *passing, JsonObject *node, Mode mode, GError **error)
     g_auto(Qcow2Links) links = { 0 };
 
     if (image == NULL) {
-        passing->has_unchecked = true;
         return file == NULL || strcmp(q_json_string(file, "driver", ""), "nfs") != 0
                || json_object_has_member(node, "backing")
                || add_nfs_backing(node, file, mode, error);
@@ -366,7 +371,6 @@ rewrite_node(Passing *passing, JsonObject *node, Mode mode, GError **error)
     if (q_is_word_of("nfs iscsi rbd", driver)) {
         return passing->is_unconfined || prepare_client(passing, node, driver, error);
     }
-    passing->has_unchecked |= strcmp(driver, "vmdk") == 0;
     if (is_checked && strcmp(driver, "vmdk") == 0 && has_extents(image)
         && (passing->allow_directory != NULL || is_untrusted(image))) {
         return allow_extents(passing, image, error);
@@ -393,10 +397,7 @@ rewrite_node(Passing *passing, JsonObject *node, Mode mode, GError **error)
 bool
 passing_block_node(Passing *passing, JsonObject *node, GError **error)
 {
-    bool done = rewrite_node(passing, node, (Mode){ 0 }, error);
-
-    passing->has_unchecked |= !done;
-    return done;
+    return rewrite_node(passing, node, (Mode){ 0 }, error);
 }
 
 /* ------------------------------------------------------------------ what QEMU has opened */

@@ -37,7 +37,7 @@ const GuestKey guest_keys[] = {
     { "citype",        0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .words = "configdrive2 nocloud opennebula", .doc = "Cloud-init: format." },
     { "ciupgrade",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .standard = "1", .doc = "Cloud-init: upgrade packages." },
     { "ciuser",        0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: user." },
-    { "confine",       0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .doc = "Confine QEMU from its next start or migration, whatever datacenter.cfg says. Only root can reduce confinement." },
+    { "confine",       0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .doc = "0: QEMU runs as root from its next start or migration, as some args need. Only root can set that. Unset, the VM is confined." },
     { "cores",         0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 8192, .standard = "1", .doc = "Cores per socket." },
     { "cpu",           0, GUEST_PROPERTIES, guest_cpu_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .doc = "CPU model." },
     { "cpulimit",      0, GUEST_NUMBER,     NULL,                GUEST_APPLY_PENDING,  true, "VM.Config.CPU", .min = 0, .max = 128, .standard = "0", .doc = "Limit in CPUs." },

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
+#include "guest/confine/user_ids.h"
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
 #include "guest/qemu/launch.h"
@@ -219,11 +220,10 @@ initialize_export(const char *path, const char *version, GError **error)
 /* swtpm opens its state by name. So it gets the export, whose owner is not that of the volume.
  * Returns: (transfer full): the value of --ctrl */
 static char *
-restrict_swtpm(uint32_t vmid, Restriction *restriction, const char *state, const char *socket,
+restrict_swtpm(uid_t id, Restriction *restriction, const char *state, const char *socket,
                GError **error)
 {
     g_autofree char *pid_path = g_strconcat(socket, ".pid", NULL);
-    uid_t id = CONFINEMENT_TPM_IDS + vmid;
     int fd = passing_bind(socket, error);
 
     if (fd < 0) {
@@ -245,11 +245,14 @@ run_swtpm(uint32_t vmid, const char *state, const char *version, bool confined, 
     g_autofree char *backend = g_strdup_printf("backend-uri=file://%s,mode=0600", state);
     g_autofree char *socket = qmp_socket_path(vmid, "swtpm");
     g_autofree char *pid = g_strdup_printf("file=%s.pid", socket);
-    g_autoptr(Restriction) restriction =
-        confined ? restriction_new(CONFINEMENT_TPM_IDS + vmid) : NULL;
+    uid_t id = 0;
 
+    if (confined && !confinement_choose_id(CONFINEMENT_TPM_IDS, vmid, &id, error)) {
+        return false;
+    }
+    g_autoptr(Restriction) restriction = confined ? restriction_new(id) : NULL;
     unlink(socket);
-    g_autofree char *control = confined ? restrict_swtpm(vmid, restriction, state, socket, error)
+    g_autofree char *control = confined ? restrict_swtpm(id, restriction, state, socket, error)
                                         : g_strdup_printf("type=unixio,path=%s,mode=0600", socket);
     const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
                                 "--pid", pid,      "--terminate", "--daemon", version,  NULL };

@@ -158,7 +158,6 @@ look_once(Source *source, bool *ready, GError **error)
     }
     source->target_channels = (int)q_json_int(answer, "channels", 0);
     source->target_has_psk = json_object_has_member(answer, "confines");
-    source->target_confines = q_json_bool(answer, "confines", false);
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)
              || (cfs_generation_parse(q_json_string(answer, "generation", ""),

@@ -20,7 +20,7 @@ typedef struct {
     char *id, *start_id, *target_boot, *why;
     CfsGeneration own_generation;
     GuestHardware hardware;
-    bool target_confines, target_has_psk;
+    bool target_has_psk;
     bool psk;            /* as in GuestIncoming */
     int target_channels; /* the most that it takes */
     int channels;        /* as in channels.h; 0: QEMU has one connection of its own */

@@ -248,10 +248,8 @@ run_qemu(Target *target, GError **error)
     if (g_atomic_int_get(&target->given_up)) {
         return over(target, error); /* nothing needs to be made that only has to go again */
     }
-    bool uses_node_key = job->channels == 0 && !job->insecure && !job->psk;
-    GuestRunFlags flags =
-        (job->postcopy ? GUEST_RUN_POSTCOPY : 0) | (uses_node_key ? GUEST_RUN_NODE_KEY : 0);
-    return guest_run_qemu(&job->call, section, command, job->id, flags, error);
+    return guest_run_qemu(&job->call, section, command, job->id,
+                          job->postcopy ? GUEST_RUN_POSTCOPY : 0, error);
 }
 
 /* Who may connect: the one whose certificate the source has. */

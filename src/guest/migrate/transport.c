@@ -1,7 +1,6 @@
 #include <glib-unix.h>
 #include <string.h>
 #include <sys/socket.h>
-#include "guest/confine/confinement.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/source_priv.h"
 
@@ -36,8 +35,7 @@ migrate_choose_transport(Source *source)
 
     source->channels = parallel ? MIN(source->target_channels, channels_of_this_node()) : 0;
     source->insecure = job->insecure;
-    source->psk = source->target_has_psk
-                  && (source->target_confines || confinement_is_active(job->call.vmid));
+    source->psk = source->target_has_psk;
 }
 
 static bool

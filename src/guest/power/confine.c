@@ -1,84 +1,146 @@
 #include "guest/power/confine.h"
-#include "cfs/client/cluster_version.h"
+#include <unistd.h>
+#include "cfs/client/conversion.h"
 #include "cfs/client/datacenter.h"
 #include "guest/confine/confinement.h"
+#include "guest/confine/passing.h"
+#include "guest/confine/user_ids.h"
+#include "guest/core/confine_args.h"
+#include "guest/core/drive.h"
 #include "guest/device/cpu.h"
 #include "guest/device/firmware.h"
 #include "guest/device/folders.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/confined_command.h"
+#include "storage/storage.h"
 
-/* Decides how far a new QEMU is confined, and starts it with its helpers. */
+/* Decides whether a new QEMU is confined, and starts it with its helpers. */
 
-enum { CONFINE_VERSION = 5, CAUSE_MAX_CHARS = 300 };
+/* ------------------------------------------------------------------ before the conversion */
 
-bool
-guest_confine_by_default(CfsClient *cfs)
+static int64_t
+discard_descriptor(Passing *passing, int fd, const char *label, GError **error)
 {
-    g_autofree char *value = datacenter_get(cfs, "confine");
-    bool is_on = false;
-
-    return value != NULL && q_parse_bool(value, &is_on) && is_on;
+    close(fd);
+    return 0;
 }
 
-bool
-guest_will_be_confined(CfsClient *cfs, const GuestSection *section)
-{
-    return guest_confine_rule(section, guest_confine_by_default(cfs)) == GUEST_CONFINE_ON;
-}
-
-/* Only a file that was edited by hand has the option that early. An unknown version is no reason
- * to run unconfined. */
 static bool
-has_older_nodes(CfsClient *cfs)
+is_refused(uint32_t vmid, const char *path, bool is_unconfined)
 {
+    Passing passing = { vmid, discard_descriptor, .is_unconfined = is_unconfined };
+    g_autoptr(JsonObject) node = q_json_with_string("driver", "qcow2");
+    JsonObject *file = q_json_with_string("driver", "file");
     g_autoptr(GError) error = NULL;
 
-    return !cluster_version_require(cfs, CONFINE_VERSION, "confinement", &error)
-           && error->code == Q_ERROR_UNSUPPORTED;
+    json_object_set_string_member(file, "filename", path);
+    json_object_set_object_member(node, "file", file);
+    json_object_set_boolean_member(node, "read-only", TRUE);
+    return !passing_block_node(&passing, node, &error) && error->code == Q_ERROR_DENIED;
 }
 
-/* @reason: (out) (transfer full) (nullable): why it is not the strictest */
-static ConfineAttempt
-first_attempt(const GuestCall *call, GuestConfineRule rule, GuestRunFlags flags, char **reason)
+static char *
+find_private_backing_file(CfsClient *cfs, uint32_t vmid, const GuestSection *section)
 {
-    if (rule == GUEST_CONFINE_DISABLED) {
-        *reason = g_strdup("the VM had confine: 0 when its QEMU started");
-    } else if (rule == GUEST_CONFINE_HAS_ARGS) {
-        *reason = g_strdup_printf("a VM with args is confined only by its own option: "
-                                  "qm set %u --confine 1",
-                                  call->vmid);
-    } else if (rule == GUEST_CONFINE_UNSET) {
-        *reason = NULL;
-    } else if (has_older_nodes(call->cfs)) {
-        *reason = g_strdup("a node of the cluster had an older release when its QEMU started");
-    } else if (flags & GUEST_RUN_NODE_KEY) {
-        *reason = g_strdup("confinement was turned on after its migration had begun");
-    } else if (!restriction_id_is_usable(CONFINEMENT_QEMU_IDS + call->vmid)) {
-        *reason = g_strdup("the node is a container that cannot use the VM's user ID");
-        return CONFINE_FILTER;
-    } else {
-        return CONFINE_STRICT;
+    g_autoptr(GPtrArray) images = guest_images(section);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+
+    for (guint i = 0; set != NULL && i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+        g_autofree char *path = g_str_has_suffix(image->volume, ".qcow2")
+                                    ? storage_path(set, image->volume, NULL, NULL, NULL, NULL)
+                                    : NULL;
+
+        if (path != NULL && path[0] == '/' && is_refused(vmid, path, false)
+            && !is_refused(vmid, path, true)) {
+            return g_strdup_printf("the image of %s names a file that only root may open",
+                                   image->key);
+        }
     }
-    return CONFINE_NOTHING;
+    return NULL;
 }
 
-/* Of an earlier run or attempt, nothing stays. */
-static bool
-start_helpers(const GuestCall *call, const GuestLaunch *launch, ConfineAttempt attempt,
-              const char *reason, GError **error)
+char *
+guest_confine_old_exemption(CfsClient *cfs, uint32_t vmid, const GuestSection *section,
+                            bool reads_disks)
 {
+    g_autofree char *datacenter = datacenter_text(cfs);
+    g_autofree char *cause = confine_args_need_root(guest_get(section, "args"));
+
+    if (cause != NULL) {
+        return g_strdup_printf("in its args, %s", cause);
+    }
+    if (guest_confine_was_off(section, datacenter)) {
+        return g_strdup("the cluster had confine: 0");
+    }
+    /* A confined QEMU must not become root by writing a name into its image. */
+    return reads_disks && !guest_confine_was_on(section, datacenter)
+               ? find_private_backing_file(cfs, vmid, section)
+               : NULL;
+}
+
+/* ------------------------------------------------------------------ the start */
+
+/* Returns: (transfer full) (nullable): why the VM's QEMU runs as root */
+static char *
+exemption(CfsClient *cfs, uint32_t vmid, const GuestSection *section)
+{
+    if (guest_is_exempt(section)) {
+        return g_strdup("the VM had confine: 0 when its QEMU started");
+    }
+    return cluster_conversion_is_pending(cfs, GUEST_CONFINE_CONVERSION)
+               ? guest_confine_old_exemption(cfs, vmid, section, true)
+               : NULL;
+}
+
+bool
+guest_will_be_confined(CfsClient *cfs, uint32_t vmid, const GuestSection *section)
+{
+    g_autofree char *reason = exemption(cfs, vmid, section);
+
+    return reason == NULL;
+}
+
+static bool
+begin_confinement(const GuestCall *call, GError **error)
+{
+    uid_t usual = CONFINEMENT_QEMU_IDS + call->vmid, id;
+
+    if (!confinement_choose_id(CONFINEMENT_QEMU_IDS, call->vmid, &id, error)) {
+        return false;
+    }
+    if (id != usual) {
+        guest_say(call, "QEMU gets the user ID %u, because a user or group of the host has %u", id,
+                  usual);
+    }
+    return confinement_begin(call->vmid, id, error);
+}
+
+/* Of an earlier run, nothing stays. @mode: (out) */
+static bool
+prepare(const GuestCall *call, const GuestLaunch *launch, ConfineMode *mode, GError **error)
+{
+    g_autofree char *reason = exemption(call->cfs, call->vmid, launch->section);
+
+    /* Only a file that was written by hand fails this. */
+    if (reason == NULL && !guest_confine_check(launch->section, launch->section, error)) {
+        return q_prefix_error(error, "start failed: ");
+    }
     guest_remove_run_files(call->vmid);
     guest_cpu_note(call->vmid, launch->section, launch->command);
     if (reason != NULL) {
+        *mode = CONFINE_NOTHING;
         confinement_add_limit(call->vmid, "%s", reason);
+        return true;
     }
-    if (attempt == CONFINE_FILTER) {
-        confinement_add_limit(call->vmid, "QEMU runs as root, with only a system call filter");
+    if (!restriction_id_is_usable(CONFINEMENT_QEMU_IDS + call->vmid)) {
+        *mode = CONFINE_FILTER;
+        confinement_add_limit(call->vmid, "the node is a container that cannot use the VM's user "
+                                          "ID: QEMU runs as root, with only a system call filter");
+        return true;
     }
-    return (attempt >= CONFINE_FILTER || confinement_begin(call->vmid, error))
-           && guest_firmware_start(call, launch->command, error)
-           && guest_folders_start(call->vmid, launch->command, error);
+    *mode = CONFINE_STRICT;
+    return begin_confinement(call, error);
 }
 
 static void
@@ -96,35 +158,30 @@ bool
 guest_launch_confined(const GuestCall *call, const GuestLaunch *launch, char **output,
                       GError **error)
 {
-    GuestConfineRule rule =
-        guest_confine_rule(launch->section, guest_confine_by_default(call->cfs));
     ConfineOptions options = { .vmid = call->vmid,
                                .argv = launch->command->argv,
-                               .args = guest_get(launch->section, "args"),
                                .postcopy = (launch->flags & GUEST_RUN_POSTCOPY) != 0 };
-    g_autofree char *reason = NULL;
+    g_autoptr(GError) failure = NULL;
+    ConfineMode mode;
 
-    for (ConfineAttempt attempt = first_attempt(call, rule, launch->flags, &reason);; attempt++) {
-        if (!start_helpers(call, launch, attempt, reason, error)) {
-            return false;
-        }
-        g_autoptr(ConfinedCommand) command = confined_command_new(&options, attempt);
-        g_autoptr(GError) failure = NULL;
-        if (confined_command_launch(command, launch->variable, launch->timeout_ms,
-                                    (launch->flags & GUEST_RUN_URGENT) != 0, output, &failure)) {
-            break;
-        }
-        if (guest_running(call->vmid) || !confined_command_may_retry(command, failure)) {
-            return q_propagate_error(error, &failure);
-        }
-        g_autofree char *cause = g_strndup(failure->message, CAUSE_MAX_CHARS);
-        g_autofree char *valid = g_utf8_make_valid(cause, -1);
-        g_free(reason);
-        reason = g_strdup_printf("%s does not work with more confinement (%s)",
-                                 options.args != NULL ? "args" : "a PCI device", valid);
+    if (!prepare(call, launch, &mode, error) || !guest_firmware_start(call, launch->command, error)
+        || !guest_folders_start(call->vmid, launch->command, error)) {
+        return false;
     }
-    if (rule == GUEST_CONFINE_ON) {
-        report_limits(call);
+    g_autoptr(ConfinedCommand) command = confined_command_new(&options, mode);
+    if (confined_command_launch(command, launch->variable, launch->timeout_ms,
+                                (launch->flags & GUEST_RUN_URGENT) != 0, output, &failure)) {
+        if (mode != CONFINE_NOTHING) {
+            report_limits(call);
+        }
+        return true;
     }
-    return true;
+    /* There is no second attempt: a QEMU could gain privileges by making its next start fail. */
+    if (mode == CONFINE_STRICT
+        && q_matches("(?s).*QEMU exited.*(Permission denied|not permitted).*", failure->message)) {
+        return q_wrap_error(error, failure, failure->code,
+                            "%s; if this VM's QEMU needs root, run: qm set %u --confine 0",
+                            failure->message, call->vmid);
+    }
+    return q_propagate_error(error, &failure);
 }

@@ -62,7 +62,6 @@ void guest_share_cpu(const GuestCall *call, const GuestSection *section);
 typedef enum {
     GUEST_RUN_URGENT = 1 << 0,   /* see guest_launch() */
     GUEST_RUN_POSTCOPY = 1 << 1, /* the VM may arrive ahead of its memory */
-    GUEST_RUN_NODE_KEY = 1 << 2, /* QEMU must read the node's TLS key, so it cannot be confined */
 } GuestRunFlags;
 
 typedef struct {
@@ -73,8 +72,8 @@ typedef struct {
     GuestRunFlags flags;
 } GuestLaunch;
 
-/** guest_launch_confined: starts the helpers and QEMU, with as much confinement as is configured
- *  and possible. @output: as in guest_launch() */
+/** guest_launch_confined: starts the helpers and QEMU, confined unless the VM is exempt.
+ *  @output: as in guest_launch() */
 bool guest_launch_confined(const GuestCall *call, const GuestLaunch *launch, char **output,
                            GError **error);
 

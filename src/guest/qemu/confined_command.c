@@ -9,15 +9,17 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "guest/confine/confinement.h"
-#include "guest/confine/passing.h"
+#include "guest/confine/passing_files.h"
+#include "guest/confine/user_ids.h"
+#include "guest/core/confine_args.h"
 #include "guest/core/option_parts.h"
-#include "guest/core/shell_split.h"
 #include "guest/qemu/confined_qmp.h"
 #include "guest/qemu/launch.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 
 #define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny"
+#define MODULES_DIR "/run/qemu"
 #define ANY_OWNER "QEMU keeps CAP_DAC_OVERRIDE, and can connect to the sockets of other VMs"
 
 enum { FIRST_FDSET = 1000 }; /* above those that `args` may add */
@@ -25,13 +27,12 @@ enum { FIRST_FDSET = 1000 }; /* above those that `args` may add */
 struct ConfinedCommand {
     Passing passing; /* first */
     const ConfineOptions *options;
-    ConfineAttempt attempt;
+    ConfineMode mode;
     Restriction *restriction;
     GPtrArray *argv;
     guint option_at;    /* in it, the option that is being rewritten */
     GHashTable *labels; /* as in passing_restore_paths() */
     char *vnc;          /* the socket that QEMU creates */
-    bool has_vfio;
 };
 
 /* Before the option that needs it. */
@@ -72,21 +73,6 @@ add_node(Passing *passing, JsonObject *node, GError **error)
     return true;
 }
 
-/* Replaces the path in the part @name. */
-static bool
-pass_device(ConfinedCommand *command, GPtrArray *parts, const char *name, int flags, GError **error)
-{
-    const char *path = option_parts_find(parts, name, NULL);
-    int fd = path != NULL ? open(path, flags | O_NOCTTY | O_CLOEXEC) : -1;
-
-    if (fd < 0) {
-        return path == NULL || q_set_error_errno(error, errno, "cannot open '%s'", path);
-    }
-    g_autofree char *fdset = passing_fd(&command->passing, NULL, path, fd, error);
-    option_parts_set(parts, name, fdset);
-    return fdset != NULL;
-}
-
 static void
 keep_any_owner(ConfinedCommand *command, const char *cause)
 {
@@ -103,29 +89,116 @@ allow_directory(Passing *passing, const char *directory)
     keep_any_owner(command, "a VMDK image has several files");
 }
 
-/* ------------------------------------------------------------------ options */
+/* ------------------------------------------------------------------ paths */
 
-static bool
-rewrite_chardev(ConfinedCommand *command, GPtrArray *parts, GError **error)
+/* Returns: (transfer full): the name for QEMU */
+static char *
+pass_opened(ConfinedCommand *command, const char *path, int flags, GError **error)
 {
-    const char *path = option_parts_find(parts, "path", NULL);
+    int fd = open(path, flags | O_NOCTTY | O_CLOEXEC, 0644);
 
-    if (q_is_word_of("serial parallel", parts->pdata[0])) {
-        return pass_device(command, parts, "path", O_RDWR | O_NONBLOCK, error);
-    }
-    if (strcmp(parts->pdata[0], "socket") != 0 || path == NULL) {
-        return true;
-    }
-    bool is_server = option_parts_have(parts, "server", "on");
-    int fd = is_server ? passing_bind(path, error) : q_unix_connect(path, SOCK_STREAM);
     if (fd < 0) {
-        return !is_server && q_set_error_errno(error, errno, "cannot connect to '%s'", path);
+        q_set_error_errno(error, errno, "cannot open '%s'", path);
+        return NULL;
     }
-    g_autofree char *number = add_fd(&command->passing, fd, error);
-    option_parts_set(parts, "path", NULL);
-    option_parts_set(parts, "fd", number);
-    return true;
+    return passing_fd(&command->passing, NULL, path, fd, error);
 }
+
+/* By this name QEMU needs no access to the file's directory. */
+static char *
+pass_readable(ConfinedCommand *command, const char *path, GError **error)
+{
+    int fd = passing_open_readable(path, error);
+
+    if (fd < 0) {
+        return NULL;
+    }
+    restriction_allow(command->restriction, path, RESTRICTION_READ);
+    return g_strdup_printf("/proc/self/fd/%d", restriction_pass(command->restriction, fd));
+}
+
+/* @append: the option that keeps the file's content */
+static char *
+pass_log(ConfinedCommand *command, GPtrArray *parts, const char *path, const char *append,
+         GError **error)
+{
+    int flags = O_WRONLY | O_CREAT | (option_parts_have(parts, append, "on") ? O_APPEND : O_TRUNC);
+
+    /* QEMU would truncate an fdset even if it is a device. */
+    if (option_parts_find(parts, append, NULL) == NULL) {
+        option_parts_set(parts, append, "on");
+    }
+    return pass_opened(command, path, flags, error);
+}
+
+static char *
+pass_socket(ConfinedCommand *command, const GPtrArray *parts, const char *path, GError **error)
+{
+    bool is_server = q_is_word_of("on yes true", option_parts_find(parts, "server", NULL) ?: "off");
+    int fd = is_server ? passing_bind(path, error) : q_unix_connect(path, SOCK_STREAM);
+
+    if (fd < 0 && !is_server) {
+        q_set_error_errno(error, errno, "cannot connect to '%s'", path);
+    }
+    return fd >= 0 ? add_fd(&command->passing, fd, error) : NULL;
+}
+
+/* QEMU takes no descriptor for an IOMMU group. Its device node is this VM's alone, and disappears
+ * when the device is released. @device: its directory in sysfs */
+static void
+allow_vfio(ConfinedCommand *command, const char *device)
+{
+    g_autofree char *link = g_build_filename(device, "iommu_group", NULL);
+    g_autofree char *target = g_file_read_link(link, NULL);
+    g_autofree char *group = target != NULL ? g_path_get_basename(target) : NULL;
+    g_autofree char *node = group != NULL ? g_build_filename("/dev/vfio", group, NULL) : NULL;
+
+    restriction_allow(command->restriction, "/dev/vfio/vfio", RESTRICTION_WRITE);
+    if (node != NULL && chown(node, confinement_user(command->passing.vmid), -1) == 0) {
+        restriction_allow(command->restriction, node, RESTRICTION_WRITE);
+    }
+}
+
+/* Replaces the part @index if it is a path that root opens. */
+static bool
+rewrite_path(ConfinedCommand *command, const char *option, GPtrArray *parts, guint index,
+             GError **error)
+{
+    const char *part = parts->pdata[index], *path;
+    ConfinePath use = confine_args_path(option, parts, index, &path);
+    g_autofree char *key = g_strndup(part, path - part), *passed = NULL;
+
+    switch (path[0] == '/' ? use : CONFINE_PATH_NONE) {
+    case CONFINE_PATH_NONE:
+        return true;
+    case CONFINE_PATH_VFIO:
+        allow_vfio(command, path);
+        return true;
+    case CONFINE_PATH_IMAGE:
+        return passing_drive(&command->passing, parts, error);
+    case CONFINE_PATH_READ:
+        passed = pass_readable(command, path, error);
+        break;
+    case CONFINE_PATH_LOG:
+        passed = pass_log(command, parts, path, key[0] == 'l' ? "logappend" : "append", error);
+        break;
+    case CONFINE_PATH_DEVICE:
+        passed =
+            pass_opened(command, path,
+                        (strcmp(option, "-chardev") == 0 ? O_RDWR : O_RDONLY) | O_NONBLOCK, error);
+        break;
+    case CONFINE_PATH_SOCKET:
+        passed = pass_socket(command, parts, path, error);
+        break;
+    }
+    if (passed != NULL) {
+        g_free(parts->pdata[index]);
+        parts->pdata[index] = g_strconcat(use == CONFINE_PATH_SOCKET ? "fd=" : key, passed, NULL);
+    }
+    return passed != NULL;
+}
+
+/* ------------------------------------------------------------------ options */
 
 static void
 set_part(JsonObject *object, const char *name, JsonNode *value, gpointer parts)
@@ -160,14 +233,19 @@ rewrite_netdev(ConfinedCommand *command, GPtrArray *parts, GError **error)
 static bool
 share_memory(ConfinedCommand *command, const char *path, GError **error)
 {
+    gid_t group;
+
+    if (!confinement_choose_id(CONFINEMENT_QEMU_IDS, 0, &group, error)) {
+        return false;
+    }
     int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    bool shared = (fd >= 0 && fchown(fd, -1, CONFINEMENT_QEMU_IDS) == 0 && fchmod(fd, 0660) == 0)
+    bool shared = (fd >= 0 && fchown(fd, -1, group) == 0 && fchmod(fd, 0660) == 0)
                   || q_set_error_errno(error, errno, "cannot create '%s'", path);
 
     if (fd >= 0) {
         close(fd);
     }
-    restriction_add_group(command->restriction, CONFINEMENT_QEMU_IDS);
+    restriction_add_group(command->restriction, group);
     restriction_allow(command->restriction, path, RESTRICTION_WRITE);
     return shared;
 }
@@ -175,31 +253,10 @@ share_memory(ConfinedCommand *command, const char *path, GError **error)
 static bool
 rewrite_object(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
-    if (option_parts_have(parts, "id", "shmmem-ivshmem")
-        && option_parts_find(parts, "mem-path", NULL) != NULL) {
-        return share_memory(command, option_parts_find(parts, "mem-path", NULL), error);
-    }
-    return strcmp(parts->pdata[0], "rng-random") != 0
-           || pass_device(command, parts, "filename", O_RDONLY | O_NONBLOCK, error);
-}
+    const char *path = option_parts_find(parts, "mem-path", NULL);
 
-/* QEMU takes no descriptor for an IOMMU group. Its device node is this VM's alone, and disappears
- * when the device is released. If this does not suffice, the start tries again. */
-static void
-allow_vfio(ConfinedCommand *command, const char *address)
-{
-    g_autofree char *link =
-        g_strdup_printf("/sys/bus/pci/devices/%s%s/iommu_group",
-                        q_matches("[0-9a-fA-F]{4,}:.*", address) ? "" : "0000:", address);
-    g_autofree char *target = g_file_read_link(link, NULL);
-    g_autofree char *group = target != NULL ? g_path_get_basename(target) : NULL;
-    g_autofree char *node = group != NULL ? g_build_filename("/dev/vfio", group, NULL) : NULL;
-
-    command->has_vfio = true;
-    restriction_allow(command->restriction, "/dev/vfio/vfio", RESTRICTION_WRITE);
-    if (node != NULL && chown(node, CONFINEMENT_QEMU_IDS + command->passing.vmid, -1) == 0) {
-        restriction_allow(command->restriction, node, RESTRICTION_WRITE);
-    }
+    return path == NULL || !option_parts_have(parts, "id", "shmmem-ivshmem")
+           || share_memory(command, path, error);
 }
 
 /* libusb looks for a device whenever it is plugged in, and it then has a new node. */
@@ -219,8 +276,12 @@ rewrite_device(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
     const char *driver = parts->pdata[0], *host = option_parts_find(parts, "host", NULL);
 
-    if (strcmp(driver, "vfio-pci") == 0) {
-        allow_vfio(command, host != NULL ? host : "");
+    if (strcmp(driver, "vfio-pci") == 0 && host != NULL) {
+        g_autofree char *device =
+            g_strconcat("/sys/bus/pci/devices/",
+                        q_matches("[0-9a-fA-F]{4,}:.*", host) ? "" : "0000:", host, NULL);
+
+        allow_vfio(command, device);
     } else if (q_is_word_of("scsi-block scsi-generic", driver)) {
         restriction_keep_capability(command->restriction, CAP_SYS_RAWIO);
         confinement_add_limit(command->passing.vmid,
@@ -267,22 +328,6 @@ rewrite_pid_file(ConfinedCommand *command, GPtrArray *parts, GError **error)
     return restriction_create_file(command->restriction, parts->pdata[0], error);
 }
 
-/* QEMU loads these without fdsets. By this name it needs no access to their directories. */
-static bool
-rewrite_boot_file(ConfinedCommand *command, GPtrArray *parts, GError **error)
-{
-    const char *path = parts->pdata[0];
-    int fd = parts->len == 1 && path[0] == '/' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-
-    if (fd >= 0) {
-        restriction_allow(command->restriction, path, RESTRICTION_READ);
-        g_free(parts->pdata[0]);
-        parts->pdata[0] =
-            g_strdup_printf("/proc/self/fd/%d", restriction_pass(command->restriction, fd));
-    }
-    return true;
-}
-
 static char *
 rewrite_json(ConfinedCommand *command, const char *option, const char *value, GError **error)
 {
@@ -315,13 +360,12 @@ static char *
 rewrite_word(ConfinedCommand *command, const char *option, const char *word, GError **error)
 {
     static const struct {
-        const char *options;
+        const char *option;
         bool (*rewrite)(ConfinedCommand *command, GPtrArray *parts, GError **error);
     } rules[] = {
-        { "-chardev", rewrite_chardev },   { "-netdev", rewrite_netdev },
-        { "-object", rewrite_object },     { "-device", rewrite_device },
-        { "-accel", rewrite_accelerator }, { "-vnc", rewrite_vnc },
-        { "-pidfile", rewrite_pid_file },  { "-kernel -initrd -dtb", rewrite_boot_file },
+        { "-netdev", rewrite_netdev }, { "-object", rewrite_object },
+        { "-device", rewrite_device }, { "-accel", rewrite_accelerator },
+        { "-vnc", rewrite_vnc },       { "-pidfile", rewrite_pid_file },
     };
 
     if (command->passing.is_unconfined) {
@@ -332,50 +376,21 @@ rewrite_word(ConfinedCommand *command, const char *option, const char *word, GEr
                    ? rewrite_json(command, option, word, error)
                    : g_strdup(word);
     }
-    for (size_t i = 0; option[0] == '-' && i < G_N_ELEMENTS(rules); i++) {
-        if (q_is_word_of(rules[i].options, option)) {
-            g_autoptr(GPtrArray) parts = option_parts_split(word);
-
-            return rules[i].rewrite(command, parts, error) ? option_parts_join(parts) : NULL;
+    g_autoptr(GPtrArray) parts = option_parts_split(word);
+    for (guint i = 0; option[0] == '-' && i < parts->len; i++) {
+        if (!rewrite_path(command, option, parts, i, error)) {
+            return NULL;
         }
     }
-    return g_strdup(word);
+    for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
+        if (strcmp(rules[i].option, option) == 0 && !rules[i].rewrite(command, parts, error)) {
+            return NULL;
+        }
+    }
+    return option_parts_join(parts);
 }
 
 /* ------------------------------------------------------------------ the whole command */
-
-static void
-allow_path_of_args(ConfinedCommand *command, const char *path, bool only_reads)
-{
-    if (only_reads || g_file_test(path, G_FILE_TEST_EXISTS)) {
-        restriction_allow(command->restriction, path,
-                          only_reads ? RESTRICTION_READ : RESTRICTION_CREATE);
-    } else if (command->attempt == CONFINE_ANY_OWNER) {
-        g_autofree char *directory = g_path_get_dirname(path);
-
-        restriction_allow(command->restriction, directory, RESTRICTION_CREATE);
-    }
-}
-
-/* Root has written them, so QEMU may open the absolute paths in them. */
-static void
-allow_args(ConfinedCommand *command)
-{
-    const char *args = command->options->args;
-    g_autoptr(GPtrArray) words = args != NULL ? guest_shell_split(args, NULL) : NULL;
-
-    for (guint i = 1; words != NULL && i < words->len; i++) {
-        const char *option = words->pdata[i - 1];
-        g_auto(GStrv) pieces = g_strsplit_set(words->pdata[i], ",=:\"", -1);
-
-        for (char **piece = pieces; strcmp(option, "-append") != 0 && *piece != NULL; piece++) {
-            if ((*piece)[0] == '/' && g_ascii_isalnum((*piece)[1])) {
-                allow_path_of_args(command, *piece,
-                                   q_is_word_of("-kernel -initrd -dtb -bios -L -cdrom", option));
-            }
-        }
-    }
-}
 
 static void
 add_allowances(ConfinedCommand *command)
@@ -387,11 +402,12 @@ add_allowances(ConfinedCommand *command)
 
     restriction_allow(command->restriction, directory, RESTRICTION_READ);
     restriction_allow(command->restriction, sockets, RESTRICTION_SOCKETS);
-    allow_args(command);
-    if (command->attempt == CONFINE_ANY_OWNER) {
-        restriction_keep_capability(command->restriction, CAP_DAC_OVERRIDE);
-        confinement_add_limit(vmid, ANY_OWNER);
+    /* An update of QEMU's package saves the modules there, for processes that have yet to load one.
+     * A rule needs its directory now. */
+    if (mkdir(MODULES_DIR, 0755) == 0) {
+        chmod(MODULES_DIR, 0755);
     }
+    restriction_allow(command->restriction, MODULES_DIR, RESTRICTION_READ);
     if (command->passing.has_nfs) { /* most servers require a source port below 1024 */
         restriction_keep_capability(command->restriction, CAP_NET_BIND_SERVICE);
     }
@@ -413,7 +429,7 @@ add_filter(ConfinedCommand *command)
         return;
     }
     add_option(command, "-sandbox", g_strdup(SANDBOX));
-    if (command->attempt == CONFINE_FILTER) {
+    if (command->mode == CONFINE_FILTER) {
         confinement_note_filter(command->passing.vmid);
     }
 }
@@ -421,7 +437,9 @@ add_filter(ConfinedCommand *command)
 static bool
 build(ConfinedCommand *command, GError **error)
 {
-    const GPtrArray *argv = command->options->argv;
+    g_autoptr(GPtrArray) expanded =
+        command->passing.is_unconfined ? NULL : confine_args_expand(command->options->argv);
+    const GPtrArray *argv = expanded != NULL ? expanded : command->options->argv;
 
     for (guint i = 0; i < argv->len; i++) {
         command->option_at = MAX(command->argv->len, 1) - 1;
@@ -437,7 +455,7 @@ build(ConfinedCommand *command, GError **error)
     if (!command->passing.is_unconfined) {
         add_allowances(command);
     }
-    if (command->attempt != CONFINE_NOTHING) {
+    if (command->mode != CONFINE_NOTHING) {
         add_filter(command);
     }
     g_ptr_array_add(command->argv, NULL);
@@ -445,21 +463,21 @@ build(ConfinedCommand *command, GError **error)
 }
 
 ConfinedCommand *
-confined_command_new(const ConfineOptions *options, ConfineAttempt attempt)
+confined_command_new(const ConfineOptions *options, ConfineMode mode)
 {
     ConfinedCommand *command = g_new0(ConfinedCommand, 1);
 
     command->passing = (Passing){ options->vmid, add_fdset, add_fd, add_node, allow_directory };
     command->options = options;
-    command->attempt = attempt;
+    command->mode = mode;
     command->argv = g_ptr_array_new_with_free_func(g_free);
     command->labels = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    command->passing.is_unconfined = attempt >= CONFINE_FILTER;
+    command->passing.is_unconfined = mode != CONFINE_STRICT;
     if (command->passing.is_unconfined) {
         command->restriction = restriction_new_for_root();
     } else {
         q_raise_file_limit();
-        command->restriction = restriction_new(CONFINEMENT_QEMU_IDS + options->vmid);
+        command->restriction = restriction_new(confinement_user(options->vmid));
     }
     return command;
 }
@@ -497,19 +515,4 @@ confined_command_launch(ConfinedCommand *command, const char *variable, int time
         return confined_qmp_check_start(vmid, error) || q_prefix_error(error, "start failed: ");
     }
     return command->vnc == NULL || confinement_take_socket(vmid, command->vnc, error);
-}
-
-/* A QEMU must not get rid of its confinement by damaging its image. So only `args` can lead to a
- * start as root, and not beside an image that may name any file, as a VMDK descriptor can. */
-bool
-confined_command_may_retry(const ConfinedCommand *command, const GError *failure)
-{
-    if (failure->code == Q_ERROR_TIMEOUT || failure->code == Q_ERROR_DENIED) {
-        return false;
-    }
-    if (command->attempt == CONFINE_STRICT) {
-        return command->options->args != NULL || command->has_vfio;
-    }
-    return command->attempt != CONFINE_NOTHING && command->options->args != NULL
-           && !command->passing.has_unchecked;
 }

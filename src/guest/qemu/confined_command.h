@@ -3,25 +3,22 @@
 
 /* QEMU's command line for a confined start: descriptors instead of paths, and the restriction. */
 
-/* A start tries them in this order. Only what root has configured can need a later one. */
 typedef enum {
     CONFINE_STRICT,
-    CONFINE_ANY_OWNER, /* with CAP_DAC_OVERRIDE, for the paths that Landlock allows */
-    CONFINE_FILTER,    /* as root, with the system call filter */
+    CONFINE_FILTER, /* as root, with the system call filter: the node cannot change the user */
     CONFINE_NOTHING,
-} ConfineAttempt;
+} ConfineMode;
 
 typedef struct {
     uint32_t vmid;
     const GPtrArray *argv; /* as for an unconfined QEMU */
-    const char *args;      /* (nullable): the VM's option */
     bool postcopy;         /* it may receive a VM ahead of its memory */
 } ConfineOptions;
 
 typedef struct ConfinedCommand ConfinedCommand;
 
-/** confined_command_new: before CONFINE_FILTER, it needs confinement_begin(). */
-ConfinedCommand *confined_command_new(const ConfineOptions *options, ConfineAttempt attempt);
+/** confined_command_new: CONFINE_STRICT needs confinement_begin(). */
+ConfinedCommand *confined_command_new(const ConfineOptions *options, ConfineMode mode);
 void confined_command_free(ConfinedCommand *command);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ConfinedCommand, confined_command_free)
 
@@ -29,6 +26,3 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ConfinedCommand, confined_command_free)
  *  limits of the confinement. */
 bool confined_command_launch(ConfinedCommand *command, const char *variable, int timeout_ms,
                              bool urgent, char **output, GError **error);
-
-/** confined_command_may_retry: whether the next attempt may follow the @failure of this one */
-bool confined_command_may_retry(const ConfinedCommand *command, const GError *failure);

@@ -1,11 +1,16 @@
 #include "guest/qemu/confined_qmp.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
+#include "guest/qemu/process.h"
 #include "sys/file.h"
 
 #define UNIX_URI "unix:"
@@ -26,7 +31,10 @@ typedef struct {
     GPtrArray *names; /* of the descriptors that were sent for it */
     /* A socket that gets its usual path when the command has succeeded */
     char *socket;
-    char *bound; /* where root has bound it; NULL: QEMU creates it */
+    char *bound;     /* where root has bound it; NULL: QEMU creates it */
+    bool has_memory; /* QEMU opens the descriptors of @names anew, and does not consume them */
+    char *dump;      /* (nullable): the file that gets what QEMU writes to @dump_fd */
+    int dump_fd;
 } Request;
 
 static void
@@ -36,6 +44,10 @@ request_clear(Request *request)
     g_ptr_array_unref(request->names);
     g_free(request->socket);
     g_free(request->bound);
+    if (request->dump != NULL) {
+        close(request->dump_fd);
+    }
+    g_free(request->dump);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Request, request_clear)
 
@@ -76,6 +88,37 @@ add_fd(Passing *passing, int fd, GError **error)
         request->qmp, "getfd", q_json_with_string("fdname", name), fd, request->limit, error);
     close(fd);
     return added != NULL ? g_strdup(name) : NULL;
+}
+
+/* Landlock lets QEMU open a memfd by its number. So it needs no fdset, which a paused QEMU before
+ * version 9.1 would not close. */
+static char *
+add_memory(Passing *passing, int fd, GError **error)
+{
+    struct stat passed = { 0 }, found;
+    GuestProcess process = { 0 };
+
+    fstat(fd, &passed);
+    g_autofree char *name = add_fd(passing, fd, error);
+    if (name == NULL) {
+        return NULL;
+    }
+    ((Request *)passing)->has_memory = true;
+    guest_process(passing->vmid, &process);
+    g_autofree char *directory = g_strdup_printf("/proc/%d/fd", process.pid);
+    g_autoptr(GPtrArray) numbers = q_dir_names(directory, "*");
+    for (guint i = 0; i < numbers->len; i++) {
+        g_autofree char *link = g_build_filename(directory, numbers->pdata[i], NULL);
+        g_autofree char *target = g_file_read_link(link, NULL);
+
+        /* Another file's server may hang. */
+        if (target != NULL && g_str_has_prefix(target, "/memfd:") && stat(link, &found) == 0
+            && found.st_dev == passed.st_dev && found.st_ino == passed.st_ino) {
+            return g_strconcat("/proc/self/fd/", numbers->pdata[i], NULL);
+        }
+    }
+    q_set_error(error, Q_ERROR_IO, "VM %u: QEMU has not received a descriptor", passing->vmid);
+    return NULL;
 }
 
 static bool
@@ -341,6 +384,53 @@ prepare_incoming(Request *request, JsonObject *arguments, GError **error)
     return true;
 }
 
+/* Only root may send these commands (monitor_command.h). QEMU writes to memory, and root creates
+ * the file afterwards. */
+static bool
+prepare_dump(Request *request, JsonObject *arguments, GError **error)
+{
+    g_auto(GStrv) pieces = g_regex_split_simple(
+        "\\A(\\s*(?:screendump|p?memsave\\s+\\S+\\s+\\S+)\\s+)(?|\"(/[^\"\\\\]+)\"|(/\\S+))",
+        q_json_string(arguments, "command-line", ""), 0, 0);
+
+    if (g_strv_length(pieces) < 3) {
+        return true;
+    }
+    request->dump_fd = memfd_create("dump", MFD_CLOEXEC);
+    if (request->dump_fd < 0) {
+        return q_set_error_errno(error, errno, "cannot create '%s'", pieces[2]);
+    }
+    request->dump = g_strdup(pieces[2]);
+    g_autofree char *path =
+        add_memory(&request->passing, fcntl(request->dump_fd, F_DUPFD_CLOEXEC, 0), error);
+    if (path == NULL) {
+        return false;
+    }
+    g_autofree char *line = g_strconcat(pieces[1], "\"", path, "\"", pieces[3], NULL);
+    json_object_set_string_member(arguments, "command-line", line);
+    return true;
+}
+
+/* A command that has failed has written nothing, and its response has the cause. */
+static bool
+save_dump(const Request *request, GError **error)
+{
+    off_t size = request->dump != NULL ? lseek(request->dump_fd, 0, SEEK_END) : 0, offset = 0;
+
+    if (size <= 0) {
+        return true;
+    }
+    int fd = open(request->dump, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    while (fd >= 0 && offset < size && sendfile(fd, request->dump_fd, &offset, size - offset) > 0) {
+    }
+    bool is_saved =
+        offset == size || q_set_error_errno(error, errno, "cannot write '%s'", request->dump);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_saved;
+}
+
 static const struct {
     const char *command;
     bool (*prepare)(Request *request, JsonObject *arguments, GError **error);
@@ -349,6 +439,7 @@ static const struct {
     { "netdev_add", prepare_netdev },           { "device_add", prepare_device },
     { "nbd-server-start", prepare_nbd_server }, { "migrate", prepare_outgoing },
     { "migrate-incoming", prepare_incoming },   { "migrate-recover", prepare_incoming },
+    { "human-monitor-command", prepare_dump },
 };
 
 /* @arguments: (inout): replaced by a copy, because callers keep using theirs */
@@ -356,7 +447,8 @@ static bool
 prepare(Request *request, const char *command, JsonObject **arguments, GError **error)
 {
     for (size_t i = 0; *arguments != NULL && i < G_N_ELEMENTS(preparations); i++) {
-        if (strcmp(command, preparations[i].command) == 0) {
+        if (strcmp(command, preparations[i].command) == 0
+            && (!request->passing.is_unconfined || preparations[i].prepare == prepare_block_node)) {
             g_autofree char *text = q_json_object_text(*arguments, Q_JSON_COMPACT);
 
             json_object_unref(*arguments);
@@ -381,15 +473,21 @@ publish_socket(const Request *request, GError **error)
 }
 
 static void
+close_descriptors(const Request *request)
+{
+    for (guint i = 0; i < request->names->len; i++) {
+        g_autoptr(JsonNode) closed = exchange(
+            request, "closefd", q_json_with_string("fdname", request->names->pdata[i]), NULL);
+    }
+}
+
+static void
 roll_back(const Request *request)
 {
     for (guint i = 0; i < request->fdsets->len; i++) {
         remove_fdset(request, g_array_index(request->fdsets, int64_t, i));
     }
-    for (guint i = 0; i < request->names->len; i++) {
-        g_autoptr(JsonNode) closed = exchange(
-            request, "closefd", q_json_with_string("fdname", request->names->pdata[i]), NULL);
-    }
+    close_descriptors(request);
     if (request->bound != NULL) {
         unlink(request->bound);
     }
@@ -451,12 +549,13 @@ confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *comm
     g_autofree char *node =
         g_strdup(arguments != NULL ? q_json_string(arguments, "node-name", "") : "");
     g_autoptr(GError) failure = NULL;
-    g_auto(Request)
-        request = { .passing = { vmid, add_fdset, add_fd, add_node, .is_unconfined = !is_confined },
-                    .qmp = qmp,
-                    .limit = limit,
-                    .fdsets = g_array_new(FALSE, FALSE, sizeof(int64_t)),
-                    .names = g_ptr_array_new_with_free_func(g_free) };
+    g_auto(Request) request = { .passing = { vmid, add_fdset, add_fd, add_node,
+                                             .add_memory = is_confined ? add_memory : NULL,
+                                             .is_unconfined = !is_confined },
+                                .qmp = qmp,
+                                .limit = limit,
+                                .fdsets = g_array_new(FALSE, FALSE, sizeof(int64_t)),
+                                .names = g_ptr_array_new_with_free_func(g_free) };
     g_autoptr(JsonNode) response =
         prepare(&request, command, &owned, &failure)
             ? exchange(&request, command, g_steal_pointer(&owned), &failure)
@@ -473,6 +572,8 @@ confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *comm
     if (response == NULL) {
         restore_message(&request, failure);
         roll_back(&request);
+    } else if (request.has_memory) {
+        close_descriptors(&request);
     }
     /* Also after a failure: an interrupted predecessor may have closed the node. */
     if (q_is_word_of(CLOSING, command)) {
@@ -483,7 +584,7 @@ confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *comm
         return NULL;
     }
     bool done =
-        publish_socket(&request, error)
+        publish_socket(&request, error) && save_dump(&request, error)
         && (!q_is_word_of(REPORTING, command) || restore_response(&request, response, error));
     return done ? g_steal_pointer(&response) : NULL;
 }

@@ -20,6 +20,8 @@ JsonNode *confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const 
  *  if it has opened other files for these images. */
 bool confined_qmp_check_start(uint32_t vmid, GError **error);
 
+bool qmp_is_confined(const Qmp *qmp);
+
 /** qmp_exchange: sends a command as it is, with @fd unless that is -1, and reads the response. */
 JsonNode *qmp_exchange(Qmp *qmp, const char *command, JsonObject *arguments, int fd, QmpLimit limit,
                        GError **error);

@@ -1,3 +1,4 @@
+#include "guest/qemu/confined_qmp.h"
 #include "guest/qemu/filter.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -459,11 +460,24 @@ prepare_in_memory(Qmp *qmp, const LiveDisk *disk, GError **error)
     return fd;
 }
 
+/* Before version 9.1, such a QEMU keeps each file that it is given until the VM runs again. It
+ * closes a file in memory, and that has room enough for a VM that does not write. */
+static bool
+is_paused_and_confined(Qmp *qmp)
+{
+    g_autoptr(JsonNode) status =
+        qmp_is_confined(qmp) ? qmp_command(qmp, "query-status", NULL, QMP_COMMAND_MS, NULL) : NULL;
+
+    return status != NULL && JSON_NODE_HOLDS_OBJECT(status)
+           && !q_json_bool(json_node_get_object(status), "running", true);
+}
+
 bool
 live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
     g_autofree char *directory = live_scratch_directory(disk);
-    bool on_disk = q_system_disk_check(directory, NULL) && q_space_check(directory, 1, 0, NULL);
+    bool on_disk = !is_paused_and_confined(qmp) && q_system_disk_check(directory, NULL)
+                   && q_space_check(directory, 1, 0, NULL);
     int fd = on_disk ? live_prepare_in(qmp, disk, NULL, NULL) : -1;
 
     if (fd < 0) {

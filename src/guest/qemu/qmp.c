@@ -306,6 +306,12 @@ qmp_progress(const Qmp *qmp)
                : 0;
 }
 
+bool
+qmp_is_confined(const Qmp *qmp)
+{
+    return qmp->confined;
+}
+
 JsonNode *
 qmp_exchange(Qmp *qmp, const char *command, JsonObject *arguments, int fd, QmpLimit limit,
              GError **error)

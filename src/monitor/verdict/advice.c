@@ -151,13 +151,6 @@ restate_config_backup(Doctor *doctor, JsonObject *finding)
 }
 
 static void
-restate_confinement(Doctor *doctor, JsonObject *finding)
-{
-    verdict_set(finding, "remedy", "A VM is confined from its next start or migration.");
-    verdict_set(finding, "command", "pvesh set /cluster/options --confine 1");
-}
-
-static void
 restate_replica_age(Doctor *doctor, JsonObject *finding)
 {
     uint32_t vmid = (uint32_t)q_json_int(finding, "vmid", 0);
@@ -204,7 +197,6 @@ static const struct {
     { "watchdog-untested", restate_watchdog },
     { "no-notification",   restate_notification },
     { "no-config-backup",  restate_config_backup },
-    { "confinement",       restate_confinement },
     { "replica-age",       restate_replica_age },
     { "replica-sync",      restate_replica_sync },
     { "domains-unknown",   restate_as_unknown },

@@ -4,6 +4,8 @@
 #include "cfs/client/conversion.h"
 #include "cfs/client/read_optional.h"
 #include "ops/conversion/options.h"
+#include "guest/core/confine_rule.h"
+#include "ops/conversion/confine.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */
@@ -12,6 +14,7 @@ typedef struct {
 
 static const ConversionRow rows[] = {
     { "pve-compat", conversion_remove_compat },
+    { GUEST_CONFINE_CONVERSION, conversion_confine },
     {},
 };
 

@@ -219,27 +219,7 @@ run_plan(Setup *setup, GError **error)
 
 /* ------------------------------------------------------------------ offers */
 
-/* These are the last questions, and no answer means no, so prepared answers of a script still fit.
- */
-
-/* A node that joins leaves it to the cluster. */
-static void
-offer_confinement(Setup *setup)
-{
-    g_autoptr(GError) error = NULL;
-
-    if (!is_interactive(setup) || setup->options.sets_confine || setup->options.join != NULL
-        || setup->facts.has_confine) {
-        return;
-    }
-    setup->options.confine = true;
-    if (setup_ask_yes(setup, "Confine VMs, so that a flaw in QEMU does not expose the cluster?",
-                      &setup->options.confine, NULL)
-        && setup->options.confine && !setup_run_step(setup, SETUP_STEP_CONFINE, &error)) {
-        ops_warn(setup->ops, "VMs stay unconfined: %s", error->message);
-    }
-}
-
+/* This is the last question, and no answer means no, so prepared answers of a script still fit. */
 static void
 offer_admin(Setup *setup)
 {
@@ -373,7 +353,6 @@ setup_run(Ops *ops, const SetupOptions *options, const SetupHost *host, gpointer
         return NULL;
     }
     g_setenv("PATH", path, TRUE);
-    setup.options.sets_confine = host->is_given(data, "confine");
     if (!wait_for_leftovers(error) || !resolve_join(&setup, error)
         || !complete_options(&setup, error) || !setup_gather(&setup, error)
         || (is_interactive(&setup) && !setup_ask_link(&setup, error))
@@ -390,7 +369,6 @@ setup_run(Ops *ops, const SetupOptions *options, const SetupHost *host, gpointer
     if (has_steps && (!confirm(&setup, error) || !run_plan(&setup, error))) {
         return NULL;
     }
-    offer_confinement(&setup);
     offer_admin(&setup);
     return report(&setup, has_steps, error);
 }

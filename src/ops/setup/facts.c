@@ -224,10 +224,8 @@ gather_cluster(Setup *setup)
     SetupFacts *facts = &setup->facts;
     Ops *ops = setup->ops;
     g_autoptr(CorosyncConf) conf = cluster_tree_conf(ops_cfs(ops, NULL), NULL, NULL);
-    g_autofree char *confine = datacenter_get(ops_cfs(ops, NULL), "confine");
     g_autoptr(GError) refusal = NULL;
 
-    facts->has_confine = confine != NULL && q_parse_bool(confine, &facts->confine);
     if (conf != NULL) {
         facts->cluster = setup_keep(setup, g_strdup(corosync_conf_cluster_name(conf)));
         facts->has_token_host =

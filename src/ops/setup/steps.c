@@ -180,13 +180,6 @@ add_storage(Setup *setup, GError **error)
                                          : q_propagate_error(error, &cause);
 }
 
-static bool
-set_confine(Setup *setup, GError **error)
-{
-    return setup_request(setup, "PUT", "/cluster/options",
-                         SETUP_ARGV("confine", setup->options.confine ? "1" : "0"), error);
-}
-
 bool
 setup_run_step(Setup *setup, SetupStep step, GError **error)
 {
@@ -203,7 +196,6 @@ setup_run_step(Setup *setup, SetupStep step, GError **error)
         [SETUP_STEP_WIPE] = wipe_disks,
         [SETUP_STEP_POOL] = create_pool,
         [SETUP_STEP_STORAGE] = add_storage,
-        [SETUP_STEP_CONFINE] = set_confine,
         [SETUP_STEP_NICS] = setup_pin_nics,
         [SETUP_STEP_DOMAIN] = set_failure_domain,
     };

@@ -2,6 +2,7 @@
 #include <crypt.h>
 #include <string.h>
 #include "cfs/client/datacenter.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/pending.h"
@@ -179,13 +180,17 @@ check_cpus(Ops *ops, const GuestSection *section, GHashTable *changed, GError **
 bool
 qemu_check_section(Ops *ops, const GuestSection *section, GHashTable *changed, GError **error)
 {
-    g_autoptr(GError) bad_boot = NULL;
+    g_autoptr(GError) bad_boot = NULL, needs_root = NULL;
     bool memory =
         g_hash_table_contains(changed, "balloon") || g_hash_table_contains(changed, "memory");
 
     /* A new VM may get its boot disk later. */
     if (g_hash_table_contains(changed, "boot") && !guest_check_boot(section, true, &bad_boot)) {
         return ops_blame(ops, error, "boot", bad_boot->message);
+    }
+    if (g_hash_table_contains(changed, "args")
+        && !guest_confine_check(section, section, &needs_root)) {
+        return ops_blame(ops, error, "args", needs_root->message);
     }
     if (!check_disks(ops, section, changed, error) || !check_cpus(ops, section, changed, error)) {
         return false;

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/rehearsal.h"
@@ -284,6 +285,18 @@ isolate(VmRestorePlan *plan, GError **error)
                                    plan->args.rehearse_bridge, plan->contents->warnings, error);
 }
 
+/* A backup may be older than the VM's exemption. */
+static bool
+check_confinement(VmRestorePlan *plan, GError **error)
+{
+    if (plan->present != NULL && guest_is_exempt(guest_config_main(plan->present->config))
+        && !g_hash_table_contains(plan->args.keys, "confine")
+        && !guest_confine_check(plan->section, plan->section, NULL)) {
+        guest_set(plan->section, "confine", "0");
+    }
+    return guest_confine_check(plan->section, plan->section, error);
+}
+
 static BackupArchive *
 open_archive(const VmRestorePlan *plan, GError **error)
 {
@@ -312,7 +325,8 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
     }
     plan->section = guest_config_main(plan->contents->config);
     map_bridges(plan);
-    if (!apply_overrides(plan, error) || (args->rehearses && !isolate(plan, error))) {
+    if (!apply_overrides(plan, error) || (args->rehearses && !isolate(plan, error))
+        || !check_confinement(plan, error)) {
         return NULL;
     }
     if (args->is_live && guest_get_bool(plan->section, "template", false)) {

@@ -1,31 +1,94 @@
 #include <string.h>
 #include "guest/core/ceph_keyring.h"
+#include "guest/core/confine_args.h"
 #include "guest/core/confine_rule.h"
 #include "storage/core/qcow2_links.h"
 #include "guest/core/snapshot.h"
 
 static void
-test_rule(void)
+test_release_0_5(void)
 {
     static const struct {
-        const char *text;
-        bool by_default;
-        GuestConfineRule rule;
+        const char *text, *datacenter;
+        bool was_on, was_off;
     } cases[] = {
-        { "", false, GUEST_CONFINE_UNSET },
-        { "", true, GUEST_CONFINE_ON },
-        { "confine: 0\n", true, GUEST_CONFINE_DISABLED },
-        { "confine: 1\n", false, GUEST_CONFINE_ON },
-        { "args: -S\n", true, GUEST_CONFINE_HAS_ARGS },
-        { "args: -S\nconfine: 1\n", false, GUEST_CONFINE_ON },
+        { "", NULL, false, false },
+        { "", "confine: 1\n", true, false },
+        { "", "confine: off # for now\n", false, true },
+        { "confine: 0\n", "confine: 1\n", false, false },
+        { "confine: 1\n", "confine: 0\n", true, false },
+        { "args: -S\n", "confine: 1\n", false, false },
+        { "args: -S\nconfine: 1\n", "", true, false },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(GuestConfig) config = guest_config_parse(cases[i].text);
+        const GuestSection *section = guest_config_main(config);
 
-        g_test_message("'%s', default %d", cases[i].text, cases[i].by_default);
-        g_assert_cmpint(guest_confine_rule(guest_config_main(config), cases[i].by_default), ==,
-                        cases[i].rule);
+        g_test_message("case %zu", i);
+        g_assert_cmpint(guest_confine_was_on(section, cases[i].datacenter), ==, cases[i].was_on);
+        g_assert_cmpint(guest_confine_was_off(section, cases[i].datacenter), ==, cases[i].was_off);
+    }
+}
+
+static void
+test_args(void)
+{
+    static const char *const served[] = {
+        "",
+        "-no-such-option",
+        "-name 'no end",
+        "-kernel /a/vmlinuz --initrd /a/initrd -append '-snapshot root=/dev/vda' -m 1G",
+        "-boot reboot-timeout=-1 -global virtio-net-pci.romfile= -bios bios.bin",
+        "-cpu host,+kvm_pv_unhalt,kvm=off -device pvpanic -device isa-applesmc,osk=a/b",
+        "-fw_cfg name=opt/a,file=/etc/pve/a.ign -fw_cfg name=opt/b,string=/b",
+        "-smbios type=1,serial=ds=nocloud;s=http://a/ -acpitable file=/root/slic.bin",
+        "-serial file:/run/a -qmp unix:/run/b,server,nowait -serial tcp::4444,server=on",
+        "-chardev socket,host=127.0.0.1,server=on,wait=off,id=a,port=7100 -vnc 0.0.0.0:77",
+        "-chardev file,id=a,path=/a,append=on -device loader,file=/b,addr=0x10",
+        "-drive file=/a,format=qcow2,if=virtio -drive if=ide,file=/a.img -cdrom /a",
+        "-drive if=none,id=empty -L /usr/share/seabios -object rng-random,filename=/dev/hwrng",
+        "-netdev user,id=a,hostfwd=tcp::2222-:22",
+        "-netdev tap,id=a,ifname=a,script=no,downscript=no",
+        "-device vfio-pci,sysfsdev=/sys/bus/mdev/devices/a -device usb-host,hostbus=1",
+    };
+    static const char *const refused[] = {
+        "-netdev tap,id=a,script=/bin/true,downscript=no",
+        "-netdev tap,id=a,ifname=a",
+        "-nic bridge,br=vmbr0",
+        "-netdev user,id=a,hostfwd=tcp::22-:22",
+        "-netdev user,id=a,smb=/srv",
+        "-chardev socket,id=a,port=80,server=on",
+        "-serial telnet:localhost:23,server",
+        "-serial pty",
+        "-serial mon:unix:/a,server",
+        "-chardev socket,id=a,path=/a,reconnect=1",
+        "-virtfs local,path=/srv,mount_tag=a",
+        "-object input-linux,id=a,evdev=/dev/input/event1",
+        "-object '{\"qom-type\":\"filter-dump\",\"file\":\"/a\"}'",
+        "-device vhost-vsock-pci,guest-cid=3",
+        "-audiodev pa,id=a",
+        "-drive file=/a.qcow2",
+        "-drive file=/a,format=vmdk",
+        "-drive file=rbd:pool/a,format=raw",
+        "-drive file=/a,format=raw,snapshot=on",
+        "-kernel vmlinuz",
+        "-vnc unix:/run/a",
+        "--runas nobody",
+        "-daemonize",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(served); i++) {
+        g_autofree char *cause = confine_args_need_root(served[i]);
+
+        g_test_message("%s", served[i]);
+        g_assert_cmpstr(cause, ==, NULL);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(refused); i++) {
+        g_autofree char *cause = confine_args_need_root(refused[i]);
+
+        g_test_message("%s", refused[i]);
+        g_assert_nonnull(cause);
     }
 }
 
@@ -35,7 +98,7 @@ test_weakening(void)
     g_assert_true(guest_confine_may_weaken(NULL, "0"));
     g_assert_true(guest_confine_may_weaken(NULL, "off"));
     g_assert_true(guest_confine_may_weaken("1", "0"));
-    g_assert_true(guest_confine_may_weaken("1", NULL));
+    g_assert_false(guest_confine_may_weaken("1", NULL));
     g_assert_false(guest_confine_may_weaken("0", "0"));
     g_assert_false(guest_confine_may_weaken("0", NULL));
     g_assert_false(guest_confine_may_weaken(NULL, "yes"));
@@ -110,7 +173,8 @@ int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
-    g_test_add_func("/confine/rule", test_rule);
+    g_test_add_func("/confine/release-0.5", test_release_0_5);
+    g_test_add_func("/confine/args", test_args);
     g_test_add_func("/confine/weakening", test_weakening);
     g_test_add_func("/confine/rollback-keeps-option", test_rollback_keeps_option);
     g_test_add_func("/confine/qcow2-links", test_qcow2_links);

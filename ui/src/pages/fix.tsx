@@ -1,7 +1,7 @@
 import { call } from '../api/call.ts';
 import { pageOf, type Statement } from '../core/safety.ts';
 import { guestOf, reloadVerdict } from '../live/store.ts';
-import { Button, confirm, openProblem } from '../parts/dialog.tsx';
+import { Button, openProblem } from '../parts/dialog.tsx';
 import type { Values } from '../parts/form.tsx';
 import { t } from '../words/words.ts';
 import { addLink } from './cluster.tsx';
@@ -18,14 +18,6 @@ interface Action {
 
 const addBackupJob = async (values: Values) => (await import('./backup-jobs.tsx')).openAdd(reloadVerdict, values);
 
-const confine = () =>
-    confirm({
-        title: t('Confine VMs'),
-        text: t('Each VM is confined from its next start or migration.'),
-        action: t('Enable'),
-        run: () => call('PUT /cluster/options', { confine: true }),
-    });
-
 function actionOf({ kind, cause, vmid, node }: Statement): Action | undefined {
     const guest = vmid === undefined ? undefined : guestOf(vmid);
     if (guest && kind === 'vm-unprotected') return { text: t('Protect'), run: () => protect(guest) };
@@ -38,8 +30,6 @@ function actionOf({ kind, cause, vmid, node }: Statement): Action | undefined {
             return { text: t('Add a link'), run: () => addLink(reloadVerdict), off: rootOnly() };
         case 'watchdog-untested':
             return { text: t('Test the watchdog'), run: () => testWatchdog(node!), off: rootOnly() };
-        case 'confinement':
-            return { text: t('Confine VMs'), run: confine };
         case 'no-backup-job':
             return { text: t('Add a backup job'), run: () => addBackupJob({}) };
         case 'no-config-backup': {

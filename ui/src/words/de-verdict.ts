@@ -13,9 +13,6 @@ export const deVerdict: Record<string, string> = {
     'All {n} findings of this kind': 'Alle {n} Befunde dieser Art',
     'Accepted by {user} on {time}: {reason}': 'Von {user} am {time} akzeptiert: {reason}',
     'This needs Sys.Modify on /': 'Dafür ist Sys.Modify auf / nötig',
-    'Confine VMs': 'VMs abschotten',
-    'Each VM is confined from its next start or migration.':
-        'Jede VM ist ab ihrem nächsten Start oder ihrer nächsten Migration abgeschottet.',
     'Replicate {name}': '{name} replizieren',
     'Replicates its local disks, so that HA can restart it on another node.':
         'Repliziert ihre lokalen Platten, damit HA sie auf einem anderen Knoten neu starten kann.',
@@ -142,8 +139,16 @@ export const deStatements: Sayings = Object.fromEntries([
         'Ein Failover bliebe unbemerkt: Kein Matcher sendet Fencing an ein Ziel, das funktioniert hat',
     ],
     [
-        'VMs are not confined: a flaw in QEMU would give a guest the whole cluster',
-        'VMs sind nicht abgeschottet: Ein Fehler in QEMU gäbe einem Gast den ganzen Cluster',
+        'VM %s has confine: 0, so a flaw in QEMU would give its guest the whole cluster',
+        'VM %1 hat confine: 0, daher gäbe ein Fehler in QEMU ihrem Gast den ganzen Cluster',
+    ],
+    [
+        'VM %s is not confined until its next start or migration: its QEMU runs as root',
+        'VM %1 ist bis zu ihrem nächsten Start oder ihrer nächsten Migration nicht abgeschottet: Ihr QEMU läuft als root',
+    ],
+    [
+        'VM %s cannot start or fail over: its args need root',
+        'VM %1 kann weder starten noch übernommen werden: Ihre args brauchen root',
     ],
     ['The %t of %s is unknown: %t', '%1 von %2 ist unbekannt: %3'],
     ['state of the storages, links and replicas', 'Der Zustand der Speicher, Links und Replikate'],

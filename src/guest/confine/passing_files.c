@@ -1,0 +1,118 @@
+#include "guest/confine/passing_files.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "base/property_string.h"
+#include "guest/core/option_parts.h"
+#include "sys/fd.h"
+#include "sys/file.h"
+
+constexpr size_t COPY_MAX_BYTES = 1U << 31;
+
+int
+passing_open_readable(const char *path, GError **error)
+{
+    struct stat found;
+
+    if (stat(path, &found) == 0 && (found.st_mode & S_IROTH)) {
+        int fd = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC);
+
+        if (fd < 0) {
+            q_set_error_errno(error, errno, "cannot open '%s'", path);
+        }
+        return fd;
+    }
+    size_t length = 0;
+    g_autofree char *content = q_file_read(path, COPY_MAX_BYTES, &length, error);
+    if (content == nullptr) {
+        return -1;
+    }
+    int fd = memfd_create("args", MFD_CLOEXEC);
+    if (fd >= 0 && q_write_all(fd, content, length)) {
+        return fd;
+    }
+    q_set_error_errno(error, errno, "cannot copy '%s'", path);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return -1;
+}
+
+/* ------------------------------------------------------------------ -drive */
+
+static void
+// NOLINTNEXTLINE(misc-no-recursion): the length of a backing chain is limited
+flatten(GPtrArray *parts, const char *name, JsonNode *value)
+{
+    if (!JSON_NODE_HOLDS_OBJECT(value)) {
+        bool is_text = json_node_get_value_type(value) == G_TYPE_STRING;
+
+        option_parts_set(parts, name,
+                         is_text                        ? json_node_get_string(value)
+                         : json_node_get_boolean(value) ? "on"
+                                                        : "off");
+        return;
+    }
+    g_autoptr(GList) members = json_object_get_members(json_node_get_object(value));
+    for (GList *member = members; member != nullptr; member = member->next) {
+        g_autofree char *inner = g_strconcat(name, ".", member->data, nullptr);
+
+        flatten(parts, inner, json_object_get_member(json_node_get_object(value), member->data));
+    }
+}
+
+static bool
+is_on(const GPtrArray *parts, const char *name)
+{
+    const char *value = option_parts_find(parts, name, nullptr);
+
+    return value != nullptr && q_is_word_of("on yes true y", value);
+}
+
+/* Returns: (transfer full): the drive of @parts, as far as it decides how its files are opened */
+static JsonObject *
+node_of_drive(const GPtrArray *parts)
+{
+    const char *path = option_parts_find(parts, "file", nullptr);
+    struct stat found;
+    bool is_device = stat(path, &found) == 0 && !S_ISREG(found.st_mode);
+    JsonObject *node =
+        q_json_with_string("driver", option_parts_have(parts, "format", "qcow2") ? "qcow2" : "raw");
+    JsonObject *file = q_json_with_string("driver", is_device ? "host_device" : "file");
+    JsonObject *cache = json_object_new();
+
+    json_object_set_string_member(file, "filename", path);
+    json_object_set_object_member(node, "file", file);
+    json_object_set_boolean_member(node, "read-only",
+                                   is_on(parts, "readonly") || is_on(parts, "read-only")
+                                       || option_parts_have(parts, "media", "cdrom"));
+    json_object_set_boolean_member(cache, "direct",
+                                   is_on(parts, "cache.direct")
+                                       || option_parts_have(parts, "cache", "none")
+                                       || option_parts_have(parts, "cache", "directsync"));
+    json_object_set_object_member(node, "cache", cache);
+    return node;
+}
+
+bool
+passing_drive(Passing *passing, GPtrArray *parts, GError **error)
+{
+    static const char *const children[] = { "file", "data-file", "backing" };
+
+    g_ptr_array_insert(parts, 0, g_strdup("")); /* -drive has no type, which the first part is */
+    g_autoptr(JsonObject) node = node_of_drive(parts);
+    bool is_passed = passing_block_node(passing, node, error);
+
+    option_parts_set(parts, "file", nullptr);
+    for (size_t i = 0; i < G_N_ELEMENTS(children); i++) {
+        if (json_object_has_member(node, children[i])) {
+            flatten(parts, children[i], json_object_get_member(node, children[i]));
+        }
+    }
+    option_parts_set(parts, "auto-read-only", "off"); /* QEMU would need a second descriptor */
+    g_ptr_array_remove_index(parts, 0);
+    return is_passed;
+}

@@ -1,0 +1,32 @@
+#pragma once
+#include "base/error.h"
+
+/*
+ * What a confined QEMU can do with the option `args`. The result depends only on the text, so it is
+ * the same on every node, and is known when the option is set.
+ * Source: QEMU's documentation, "Invocation".
+ */
+
+/* How root opens a path for QEMU. */
+typedef enum {
+    CONFINE_PATH_NONE,   /* it does not */
+    CONFINE_PATH_READ,   /* a file that QEMU loads */
+    CONFINE_PATH_LOG,    /* a file that QEMU creates and appends to */
+    CONFINE_PATH_DEVICE, /* a character device */
+    CONFINE_PATH_SOCKET,
+    CONFINE_PATH_IMAGE,
+    CONFINE_PATH_VFIO, /* a device's directory in sysfs */
+} ConfinePath;
+
+/** confine_args_expand: (transfer full): @words, with -chardev and -drive in place of their short
+ *  forms that name a path, such as "-serial file:PATH" */
+GPtrArray *confine_args_expand(const GPtrArray *words);
+
+/** confine_args_path: for the part @index of the value @parts of @option (option_parts.h).
+ *  @path: (out): the part's value, borrowed */
+ConfinePath confine_args_path(const char *option, const GPtrArray *parts, guint index,
+                              const char **path);
+
+/** confine_args_need_root: (transfer full) (nullable): the first option in @args (nullable) that a
+ *  confined QEMU cannot use, and why. It quotes no value, which may be a secret. */
+char *confine_args_need_root(const char *args);
