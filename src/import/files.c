@@ -33,7 +33,7 @@ static const FileNote dropped[] = {
                  "retained-settings/* nodes/*/cluster-startups nodes/*/priv/hosts priv/restic/*" },
     /* Stale, these would vouch for an old replica, delete a volume in use, or restart a node. */
     { "ha/sync/* priv/operations/* priv/rolling-update* nodes/*/evacuated.json ha/notify-* "
-      "priv/live-restore/* priv/ended-sessions priv/claims/* "
+      "priv/live-restore/* priv/ended-sessions priv/claims/* priv/disk-lists/* "
       "ha/grace_ended replica-verification/* sdn/.applying priv/cluster-shutdown.json" },
     /* An outdated ancestry would rank an old copy above disks that were written since. */
     { "ha/branches/*" },

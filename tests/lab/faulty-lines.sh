@@ -55,7 +55,7 @@ ok "a scheduled job fails, and keeps the replica"
 edit node1 $file 's/^#\(virtio1.*\)disk-1/\1disk-0/'
 refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "so it does, like a backup, if a digit names the other disk"
 edit node1 $file '/^virtio1/d'
-is "$(refused qm start 100)" "*qm disk rescan --vmid 100*" "without the line, it does not start, because its last run had the disk"
+is "$(refused qm start 100)" "*qm disk rescan --vmid 100*" "without the line, it does not start, because the VM still has the disk"
 refused pvesr run 100-0 > /dev/null && refused vzdump 100 --dumpdir /run/dump > /dev/null && replica_has 77; ok "nor is it replicated or backed up"
 on node1 qm disk rescan --vmid 100 > /dev/null && on node1 vzdump 100 --dumpdir /run/dump > /dev/null; ok "the advised command ends that"
 on node1 qm set 100 --virtio2 local:0.01,format=raw > /dev/null && within 60 on node1 pvesr run 100-0 && edit node1 $file '/^virtio2/d' &&
@@ -68,3 +68,30 @@ ok "with the line corrected, it starts, although another line is faulty"
 
 edit node1 replication.cfg 's/^\tsync 1/&\n\tdisabel/' && within 30 out_of_sync node1 && has_finding node1 replication.cfg && replica_has 77
 ok "a job with a misspelt key is inactive, and keeps its replica"
+
+# --- a line is deleted from the file of a VM that has never run
+small=0.001,format=qcow2
+quiet() { on node1 "$@" > /dev/null; }
+lacks() { [[ $(refused vzdump "$1" --dumpdir /run/dump) == *"lacks its disk $2"*"qm disk rescan --vmid $1"* ]]; }
+starts() { quiet qm start "$1" && quiet qm stop "$1"; }
+quiet pvesm alloc shared 999 vm-999-disk-0.raw 1M && quiet pvesm add dir extra --path /var/lib/vz/extra --content images &&
+    guest_create_idle node1 102 --virtio0 local:$small --virtio1 local:$small > /dev/null && quiet qm snapshot 102 one &&
+    quiet qm clone 102 103 --full 1 && edit node1 qemu-server/102.conf '0,/^virtio1/{/^virtio1/d}' && lacks 102 virtio1
+ok "a backup fails although a snapshot has the disk"
+quiet qm rollback 102 one && quiet qm set 102 --delete virtio1 && quiet vzdump 102 --dumpdir /run/dump; ok "and succeeds if a command has detached it"
+file=qemu-server/103.conf
+edit node1 $file '/^virtio1/d' && quiet qm set 103 --virtio1 shared:999/vm-999-disk-0.raw && lacks 103 virtio1
+ok "a clone lacks its disk, also after a command has reused the key"
+quiet qm disk rescan --vmid 103 && edit node1 $file '/^virtio1/d' && lacks 103 virtio1; ok "a volume with another VM's number is missed"
+quiet qm disk rescan --vmid 103 && quiet qm set 103 --virtio2 extra:$small && quiet pvesm set extra --disable 1 &&
+    edit node1 $file '/^virtio2/d' && lacks 103 virtio2
+ok "a disabled storage does not prove that a disk is gone"
+quiet qm disk rescan --vmid 103 && starts 103; ok "the advised command accepts each of these edits"
+quiet qm set 103 --virtio2 local:$small && quiet qm migrate 103 node2 --targetstorage shared && on node2 qm migrate 103 node1 > /dev/null &&
+    edit node1 $file '/^virtio2/d' && lacks 103 virtio2
+ok "a disk that a migration has renamed is missed"
+quiet rm /etc/pve/$file && guest_create_idle node1 103 --scsi0 local:$small --scsi1 local:$small > /dev/null && starts 103
+ok "a new VM with that ID does not miss the disks of the earlier one"
+quiet qm disk unlink 103 --idlist scsi1 --force 1 && quiet pvesm alloc local 103 vm-103-disk-1.qcow2 1M && starts 103
+ok "nor a deleted disk whose name is used again"
+quiet qm destroy 103 && on node1 test ! -e /etc/pve/priv/disk-lists/103; ok "a destroyed VM leaves no list of its disks"

@@ -54,6 +54,12 @@ soon 10 "*VM 101 cannot start*qm disk accept 101 virtio0 3*" "the doctor prints 
 n sed -i 's/^virtio0:/virtio0/' /etc/pve/qemu-server/101.conf && run qm set 101 --onboot 0 > /dev/null
 n sed -i 's/^virtio0 /virtio0: /' /etc/pve/qemu-server/101.conf
 is "$(run qm start 101)" "$refused" "a mistyped line does not make the cluster forget the disk"
+n sed -i '/^virtio0:/d' /etc/pve/qemu-server/101.conf && n qm set 101 --tablet 0 > /dev/null
+is "$(run vzdump 101)" "*lacks its disk virtio0*exit [!0]*" "without the line of a LUN, a backup fails"
+n sed -i '$a virtio0: direct:lun2' /etc/pve/qemu-server/101.conf
+is "$(run qm start 101)" "$refused" "and the cluster still knows the disk when the line is back"
+n qm set 101 --delete virtio0 > /dev/null && n pvecm revert "$(n pvecm history qemu-server/101.conf | awk 'NR == 2 { print $1 }')" > /dev/null
+is "$(run qm start 101)" "$refused" "so it does after a detach that is reverted"
 unmap 2 && map 2 cccc && starts 101; ok "it starts when its own disk is back"
 unmap 2 && map 2 dddd && accept=$(run qm start 101 | grep -o 'qm disk accept.*' | head -1)
 is "$(run qm disk accept 101 virtio0 30000000000000000)" "*has the WWID*exit [!0]*" "a mistyped WWID is not accepted"

@@ -158,5 +158,12 @@ refused "*has not finished*" "the target of a copy cannot be attached" node1 qm 
 wait $mover && quiet node1 qm disk move 115 virtio0 local && quiet node1 pvesr create-local-job 115-0 node3 --schedule yearly &&
     within 120 on node1 pvesr run 115-0 && quiet node1 pvesr update 115-0 --rate 1
 quiet node1 pvesr verify 115-0 --low-priority 1 2> /dev/null & verifier=$!
+within 30 on node1 pgrep -x qemu-nbd && quiet node1 qm disk unlink 115 --idlist virtio0 --force 1 &&
+    on node1 sh -c '! grep -q disk-1 /etc/pve/qemu-server/115.conf && test ! -e /var/lib/vz/images/115/vm-115-disk-1.raw'
+ok "a verification does not keep a disk from being deleted"
+wait $verifier || true
+quiet node1 qm set 115 --virtio0 shared:115/vm-115-disk-0.raw && quiet node1 qm disk move 115 virtio0 local &&
+    quiet node1 pvesr update 115-0 --delete rate && within 120 on node1 pvesr run 115-0 && quiet node1 pvesr update 115-0 --rate 1
+quiet node1 pvesr verify 115-0 --low-priority 1 2> /dev/null & verifier=$!
 within 30 on node1 pgrep -x qemu-nbd && quiet node1 qm destroy 115 --purge 1; ok "a verification does not keep a VM from being destroyed"
 wait $verifier || true

@@ -804,6 +804,24 @@ report_cautions(const Setting *setting)
     }
 }
 
+/* A volume cannot be deleted while a verification or a replication run has it open. */
+static OperationKind
+kind_of_change(const SetArgs *args)
+{
+    bool is_forced = args->force && !guest_running(args->vmid); /* otherwise see guest_plug() */
+
+    for (int i = 0; args->delete != NULL && args->delete[i] != NULL; i++) {
+        if ((g_str_has_prefix(args->delete[i], "unused")
+             || (is_forced
+                 && q_matches("(ide|sata|scsi|virtio|efidisk|tpmstate)\\d+", args->delete[i])))
+            && (operation_has_journal(args->vmid, OPERATION_VERIFY)
+                || operation_has_journal(args->vmid, OPERATION_REPLICATE))) {
+            return OPERATION_DISK_DETACH;
+        }
+    }
+    return OPERATION_CONFIGURE;
+}
+
 static bool
 set_config(ApiCall *call, const SetArgs *args, GError **error)
 {
@@ -824,7 +842,7 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     };
     g_autoptr(Operation) operation = NULL;
     g_autoptr(GuestFile) file =
-        operation_begin_read(&guest, OPERATION_CONFIGURE, &operation, error);
+        operation_begin_read(&guest, kind_of_change(args), &operation, error);
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
     if (set == NULL) {
         return false;

@@ -10,6 +10,7 @@
 #include "guest/disk/copy.h"
 #include "guest/disk/plug.h"
 #include "guest/fault/disk_faults.h"
+#include "guest/fault/disk_list.h"
 #include "guest/operation/stored.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"
@@ -723,5 +724,7 @@ guest_rescan(const GuestCall *call, bool dry_run, GError **error)
     }
     correct_sizes(call, set, file->config);
     add_forgotten(call, set, journal, file->config);
-    return dry_run || guest_file_write(call->cfs, file, error);
+    return dry_run
+           || (guest_file_write(call->cfs, file, error)
+               && (guest_running(call->vmid) || disk_list_accept(call, error)));
 }

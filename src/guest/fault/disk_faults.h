@@ -32,7 +32,7 @@
                                             GError **error);
 
 /** disk_faults_follow: lets the rows follow a change of the configuration, under its lock.
- *  @has_changed: false before the change, when they only forget what is no longer attached */
+ *  @has_changed: false before the change, when only an editor can have changed the file */
 void disk_faults_follow(const GuestCall *call, bool has_changed);
 
 /* For the node's watcher. */

@@ -41,6 +41,36 @@ disk_ids_read(CfsClient *cfs, uint32_t vmid, GError **error)
     return read_ids(cfs, path, &version, error);
 }
 
+static void
+put(CfsTxn *txn, const char *path, JsonObject *ids)
+{
+    g_autofree char *text = q_json_object_text(ids, Q_JSON_COMPACT);
+
+    if (json_object_get_size(ids) == 0) {
+        cfs_txn_remove(txn, path);
+    } else {
+        cfs_txn_write(txn, path, text);
+    }
+}
+
+void
+disk_ids_forget_in(CfsTxn *txn, CfsClient *cfs, uint32_t vmid, const GPtrArray *volumes)
+{
+    g_autofree char *path = ids_path(vmid);
+    g_autoptr(JsonObject) ids = disk_ids_read(cfs, vmid, nullptr);
+
+    if (ids == nullptr) {
+        return;
+    }
+    guint before = json_object_get_size(ids);
+    for (guint i = 0; i < volumes->len; i++) {
+        json_object_remove_member(ids, volumes->pdata[i]);
+    }
+    if (json_object_get_size(ids) < before) {
+        put(txn, path, ids);
+    }
+}
+
 static bool
 try_set(CfsClient *cfs, const char *path, const char *volume, const char *wwid, GError **error)
 {
@@ -52,17 +82,12 @@ try_set(CfsClient *cfs, const char *path, const char *volume, const char *wwid, 
     }
     json_object_remove_member(ids, volume);
     q_json_set_optional(ids, volume, wwid);
-    g_autofree char *text = q_json_object_text(ids, Q_JSON_COMPACT);
     if (version == CFS_ABSENT) {
         cfs_try_mkdir(cfs, DISK_IDS_DIR);
     }
     CfsTxn *txn = cfs_txn_new();
     cfs_txn_if_version(txn, path, version);
-    if (json_object_get_size(ids) == 0) {
-        cfs_txn_remove(txn, path);
-    } else {
-        cfs_txn_write(txn, path, text);
-    }
+    put(txn, path, ids);
     return cfs_txn_commit(cfs, txn, nullptr, error);
 }
 

@@ -203,6 +203,7 @@ store(const GuestCall *call, const char *volume, const char *wwid)
     }
 }
 
+/* The cluster keeps the WWID of a detached LUN, because its line may be put back. */
 static void
 forget_detached(DiskProbe *probe, JsonObject *stored, JsonObject *opened)
 {
@@ -210,7 +211,7 @@ forget_detached(DiskProbe *probe, JsonObject *stored, JsonObject *opened)
     g_autoptr(GList) keys = json_object_get_members(opened);
 
     for (const GList *volume = volumes; volume != nullptr; volume = volume->next) {
-        if (is_detached(probe, volume->data)) {
+        if (disk_probe_file(probe) == nullptr && probe->is_gone) {
             store(probe->call, volume->data, nullptr);
             json_object_remove_member(stored, volume->data);
         }

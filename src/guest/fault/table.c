@@ -25,7 +25,8 @@ const DiskFaultRow disk_fault_rows[] = {
       "Correct the VM's configuration. Nothing is deleted meanwhile." },
 
     { "unlisted-disk", unlisted_disk_detect, NEEDS_ALL_DISKS,
-      "Do as the message says. Nothing is deleted meanwhile." },
+      "Do as the message says. Nothing is deleted meanwhile.",
+      .follow = unlisted_disk_follow },
 
     { DISK_FAULT_CORRUPT, corrupt_image_detect, COPY | MIGRATION | BACKUP | RECOVERY,
       "Stop the VM, or detach that disk.",

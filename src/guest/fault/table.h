@@ -65,6 +65,7 @@ extern const DiskFaultRow disk_fault_rows[]; /* ends with a row of zeros */
 /* The functions of the rows. */
 DiskFaultDetect corrupt_image_detect;
 DiskFaultDetect faulty_line_detect, unlisted_disk_detect;
+void unlisted_disk_follow(DiskProbe *probe, bool has_changed);
 DiskFaultDetect other_volume_detect, other_writer_detect;
 
 DiskFaultDetect lun_detect, lun_device_detect;

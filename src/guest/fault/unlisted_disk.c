@@ -1,10 +1,12 @@
 #include <string.h>
 #include "guest/config/unlisted.h"
 #include "guest/core/volumes.h"
+#include "guest/fault/disk_list.h"
 #include "guest/fault/table.h"
 #include "guest/core/line_faults.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
+#include "storage/core/volume_id.h"
 #include "storage/identity.h"
 #include "storage/volume.h"
 #include "sys/wait.h"
@@ -13,6 +15,7 @@
 
 constexpr int HOTPLUG_MS = 3000; /* between QEMU's new device and its line in the file */
 constexpr int HOTPLUG_POLL_MS = 100;
+constexpr int READ_TRIES = 5;
 
 #define DISK_DEVICES "child<(virtio-blk.*|ide-hd|scsi-(hd|block))>"
 
@@ -147,50 +150,102 @@ compare_with_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
 /* Another volume that exists is the user's choice. A mistyped digit names a disk that belongs to
  * another VM or drive. */
 static bool
-is_replacement(const DiskProbe *probe, StorageSet *set, const char *key, const char *volume)
+is_replaced(const GuestFile *file, StorageSet *set, const ListedDisk *disk)
 {
-    const GuestSection *section = guest_config_main(probe->file->config);
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-    uint32_t owner = claim_owner_of(volume);
+    g_autofree char *volume = guest_volume_of(guest_config_main(file->config), disk->key);
 
-    for (guint i = 0; i < keys->len; i++) {
-        const GuestKey *kind = guest_key_find(keys->pdata[i], nullptr);
-        g_autofree char *other = kind != nullptr && guest_key_is_disk(kind)
-                                     ? guest_volume_of(section, keys->pdata[i])
-                                     : nullptr;
-
-        if (g_strcmp0(other, volume) == 0 && !g_str_equal(keys->pdata[i], key)
-            && !g_str_has_prefix(keys->pdata[i], "unused")) {
-            return false;
-        }
+    if (volume == nullptr || disk->is_key_reused || g_str_equal(volume, disk->volume)) {
+        return false;
     }
-    return (owner == 0 || owner == probe->call->vmid) && exists(set, volume);
+    uint32_t owner = claim_owner_of(volume);
+    return (owner == 0 || owner == file->vmid || owner == claim_owner_of(disk->volume))
+           && exists(set, volume);
+}
+
+/* Only an active storage proves that. A path may be absent because its disk is not connected. */
+static bool
+is_deleted(StorageSet *set, const char *volume)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volume, nullptr);
+    g_autoptr(GError) cause = nullptr;
+
+    if (id == nullptr || storage_get(set, volume_id_storage(id), nullptr) == nullptr) {
+        return false;
+    }
+    g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, &cause);
+    return g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND);
+}
+
+static bool
+still_counts(DiskProbe *probe, const GuestFile *file, const ListedDisk *disk)
+{
+    StorageSet *set = disk_probe_storages(probe);
+
+    return set == nullptr || !(is_replaced(file, set, disk) || is_deleted(set, disk->volume));
+}
+
+/* A running VM is compared with its QEMU, whose list of devices lacks only the EFI and TPM disks.
+ */
+static DiskVerdict
+report_lacking(DiskProbe *probe, const GuestFile *file, const GPtrArray *lacking, DiskFault *fault)
+{
+    for (guint i = 0; i < lacking->len; i++) {
+        const ListedDisk *disk = lacking->pdata[i];
+
+        if ((probe->is_running && !q_is_word_of("efidisk0 tpmstate0", disk->key))
+            || !still_counts(probe, file, disk)) {
+            continue;
+        }
+        if (probe->is_running) {
+            return report_running(probe->call, disk->key, fault);
+        }
+        fault->drive = g_strdup(disk->key);
+        fault->text = g_strdup_printf("its configuration lacks its disk %s, '%s'. Restore that "
+                                      "line, or accept the edit: qm disk rescan --vmid %u",
+                                      disk->key, disk->volume, file->vmid);
+        return DISK_FAULTY;
+    }
+    return DISK_SOUND;
 }
 
 static DiskVerdict
-compare_with_last_run(DiskProbe *probe, const GPtrArray *claims, DiskFault *fault)
+compare_with_list(DiskProbe *probe, DiskFault *fault)
 {
-    StorageSet *set = disk_probe_storages(probe);
-    uint32_t vmid = probe->call->vmid;
+    CfsClient *cfs = probe->call->cfs;
+    g_autoptr(GuestFile) newer = nullptr;
+    const GuestFile *file = probe->file;
 
-    for (guint i = 0; set != nullptr && i < claims->len; i++) {
-        const VolumeClaim *claim = claims->pdata[i];
-        g_autofree char *listed =
-            guest_volume_of(guest_config_main(probe->file->config), claim->key);
+    for (int tries = 0; file != nullptr && tries < READ_TRIES; tries++) {
+        g_autoptr(GPtrArray) lacking = disk_list_lacking(cfs, file, nullptr);
 
-        if (claim->volume[0] == '/' || claim_owner_of(claim->volume) != vmid
-            || (listed != nullptr && is_replacement(probe, set, claim->key, listed))
-            || !exists(set, claim->volume)) {
-            continue;
+        if (lacking != nullptr) {
+            return report_lacking(probe, file, lacking, fault);
         }
-        fault->drive = g_strdup(claim->key);
-        fault->text = g_strdup_printf(
-            "its configuration lacks the disk %s of its last run, '%s'. Restore that line, or keep "
-            "the disk as unused: qm disk rescan --vmid %u",
-            claim->key, claim->volume, vmid);
-        return DISK_FAULTY;
+        guest_file_free(newer);
+        file = newer = guest_file_read(cfs, probe->file->node, probe->file->vmid, nullptr);
     }
-    return set != nullptr ? DISK_SOUND : DISK_UNKNOWN;
+    return DISK_UNKNOWN;
+}
+
+static bool
+stays_listed(const ListedDisk *disk, gpointer data)
+{
+    DiskProbe *probe = data;
+
+    return !disk_probe_is_home(probe) || guest_config_fault(probe->file->config) != nullptr
+           || still_counts(probe, probe->file, disk);
+}
+
+/* After a failure, the VM's next operation or start updates the list. */
+void
+unlisted_disk_follow(DiskProbe *probe, bool has_changed)
+{
+    const GuestCall *call = probe->call;
+    const GuestFile *file = disk_probe_file(probe);
+
+    if (file != nullptr || probe->is_gone) {
+        Q_BEST_EFFORT(disk_list_update(call->cfs, call->vmid, file, stays_listed, probe, nullptr));
+    }
 }
 
 static bool
@@ -215,14 +270,15 @@ unlisted_disk_detect(DiskProbe *probe, DiskFault *fault)
         && guest_config_fault(file->config)->is_attached) {
         return DISK_SOUND; /* the row before this one names the line */
     }
+    DiskVerdict listed = compare_with_list(probe, fault);
+    if (listed == DISK_FAULTY || !probe->is_running) {
+        return listed;
+    }
     g_autofree char *run = nullptr;
     g_autoptr(GPtrArray) claims =
         guest_unlisted_claims(probe->call->cfs, file->vmid, file->text, &run);
     if (claims == nullptr) {
         return DISK_UNKNOWN;
-    }
-    if (!probe->is_running) {
-        return claims->len > 0 ? compare_with_last_run(probe, claims, fault) : DISK_SOUND;
     }
     if (claims->len > 0 && is_current_run(file->vmid, run)
         && compare_with_run(probe, claims, fault) == DISK_FAULTY) {

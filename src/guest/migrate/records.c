@@ -2,6 +2,7 @@
 #include "guest/config/branches.h"
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
+#include "guest/fault/disk_list.h"
 #include "guest/migrate/migrate_priv.h"
 #include "storage/claims.h"
 
@@ -108,6 +109,9 @@ migrate_commit(const Migration *migration, bool if_dead, GError **error)
     cfs_txn_rename(txn, from, to);
     cfs_txn_write(txn, to, text);
     if (migration->volumes != NULL) {
+        if (!disk_list_amend(migration->cfs, txn, migration->vmid, text, error)) {
+            return false;
+        }
         /* The proof without which the source keeps its disks. */
         g_autofree char *moved = guest_moved_path(migration->source, migration->vmid);
         cfs_txn_write(txn, moved, migration->id);

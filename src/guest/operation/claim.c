@@ -5,6 +5,7 @@
 #include "guest/config/sync.h"
 #include "guest/config/volume_claims.h"
 #include "guest/core/drive.h"
+#include "guest/fault/disk_list.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/frozen.h"
@@ -205,12 +206,14 @@ build_run_update(gconstpointer data, GError **error)
     if (guest_is_guarded(call)) {
         cfs_txn_if_lease(txn, lease, call->generation);
     }
-    if (strcmp(run->text, run->file->text) != 0) {
+    bool has_changed = strcmp(run->text, run->file->text) != 0;
+    if (has_changed) {
         cfs_txn_write(txn, run->file->path, run->text);
     }
     if (run->dropped != NULL && run->dropped->len > 0
-        && !operation_amend(call->cfs, txn, call->vmid, run->text,
-                            (OperationUpdate){ run->dropped }, NULL, error)) {
+            ? !operation_amend(call->cfs, txn, call->vmid, run->text,
+                               (OperationUpdate){ run->dropped }, NULL, error)
+            : has_changed && !disk_list_amend(call->cfs, txn, call->vmid, run->text, error)) {
         return NULL;
     }
     cfs_txn_run(txn, call->vmid, node, cfs_client_boot(call->cfs), run->start_id, call->generation);

@@ -4,6 +4,7 @@
 #include "cfs/client/queries.h"
 #include "guest/config/history.h"
 #include "guest/core/volumes.h"
+#include "guest/fault/disk_list.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/qemu/process.h"
 #include "storage/reserve.h"
@@ -210,7 +211,8 @@ operation_amend(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const char *text,
     const char *writer = operation_owner(vmid);
     bool changed = false;
 
-    if (effects == NULL || (writer != NULL && !operation_step(vmid, "commit", error))) {
+    if (effects == NULL || (writer != NULL && !operation_step(vmid, "commit", error))
+        || !disk_list_amend(cfs, txn, vmid, text, error)) {
         return false;
     }
     if (version != NULL) {

@@ -3,6 +3,7 @@
 #include "backup/core/progress.h"
 #include "backup/extract.h"
 #include "base/plural.h"
+#include "guest/fault/disk_list.h"
 #include "guest/operation/addresses.h"
 #include "guest/disk/clone.h"
 #include "guest/core/pending.h"
@@ -266,6 +267,7 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
     if (restore->plan->live != NULL) {
         live_restore_reindex(restore->guest.cfs);
     }
+    Q_BEST_EFFORT(disk_list_accept(&restore->guest, NULL)); /* it replaces an edited file too */
     guest_addresses_prepare(&restore->guest); /* a lack of addresses must not fail a restore */
     return true;
 }
