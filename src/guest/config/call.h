@@ -14,7 +14,7 @@ struct GuestCall {
     /** claim: (nullable): at a start, before disks are opened: copies of another node's that are
      *  here become the guest's own disks */
     bool (*claim)(const GuestCall *call, GError **error);
-    /** check_disks: (nullable): G6: refuses disks that are not the VM's newest copy */
+    /** check_disks: G6: refuses disks that are not the newest copy; no start or hold without it */
     bool (*check_disks)(const GuestCall *call, GError **error);
     /** begin_writes: (nullable): G1, Y1: under the run record @start_id, before the disks change */
     bool (*begin_writes)(const GuestCall *call, const char *start_id, GError **error);

@@ -174,6 +174,17 @@ was_committed_after_all(const GuestCall *call, const char *start_id)
     return false;
 }
 
+bool
+guest_check_disks(const GuestCall *call, GError **error)
+{
+    if (call->check_disks == NULL) {
+        return q_set_error(error, Q_ERROR_INTERNAL,
+                           "VM %u: an operation cannot check that its disks are the newest copy",
+                           call->vmid);
+    }
+    return call->check_disks(call, error);
+}
+
 typedef struct {
     const GuestCall *call;
     const GuestFile *file;
@@ -286,8 +297,7 @@ guest_hold_take(const GuestCall *call, GError **error)
     }
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (file == NULL || !guest_settle_record(&hold->call, &record, error)
-        || (call->check_disks != NULL && !call->replaces_disks
-            && !call->check_disks(&hold->call, error))
+        || (!call->replaces_disks && !guest_check_disks(&hold->call, error))
         || !guest_claim(&hold->call, file, file->text, NULL, &record, start_id, error)) {
         return NULL;
     }

@@ -22,6 +22,10 @@ bool guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError
  *  boot that has ended. Errors: Q_ERROR_BUSY, Q_ERROR_CONFLICT: it may live somewhere. */
 bool guest_settle_record(const GuestCall *call, GuestRecord *record, GError **error);
 
+/** guest_check_disks: G6: refuses disks that are not the VM's newest copy. It also refuses a @call
+ *  that brings no such check, so none can start the VM or write to its disks. */
+[[nodiscard]] bool guest_check_disks(const GuestCall *call, GError **error);
+
 /** guest_claim: the commit of S40: run record @start_id, with @text as configuration if it differs
  *  (it drops the volumes @dropped, which may be NULL),
  *  on condition that neither file, @record nor lease has changed. After an unknown outcome it is

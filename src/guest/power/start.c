@@ -690,7 +690,7 @@ wait_for_image_locks(const Start *start, GError **error)
         g_usleep((gulong)STORAGE_POLL_MS * 1000);
     }
     /* The holder may have changed the image. */
-    return !was_locked || call->check_disks == NULL || call->check_disks(call, error);
+    return !was_locked || guest_check_disks(call, error);
 }
 
 static bool
@@ -771,8 +771,7 @@ check_disks(const Start *start, bool after_hook, GError **error)
 {
     bool has_hook = guest_get(guest_config_main(start->file->config), "hookscript") != NULL;
 
-    return start->call->check_disks == NULL || has_hook != after_hook
-           || start->call->check_disks(start->call, error);
+    return has_hook != after_hook || guest_check_disks(start->call, error);
 }
 
 /* After a reboot, a start may come before the reconciliation. The record is removed first, so that
