@@ -95,3 +95,11 @@ ok "a new VM with that ID does not miss the disks of the earlier one"
 quiet qm disk unlink 103 --idlist scsi1 --force 1 && quiet pvesm alloc local 103 vm-103-disk-1.qcow2 1M && starts 103
 ok "nor a deleted disk whose name is used again"
 quiet qm destroy 103 && on node1 test ! -e /etc/pve/priv/disk-lists/103; ok "a destroyed VM leaves no list of its disks"
+
+# --- a job is deleted from replication.cfg
+advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "replica-without-job") | .remedy'; }
+edit node1 replication.cfg d
+soon 60 "*pvesm free local:100/*" "the replica of a job that has left the file is a finding" advice
+command=$(advice) && replica_has 77 && on node2 sh -c "${command##*run: }" > /dev/null && on node2 test ! -e $replica
+ok "whose command deletes it"
+soon 60 "" "and ends the finding" advice

@@ -437,8 +437,9 @@ inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs)
 {
     g_autoptr(GHashTable) vmids = set_of(own_record_list());
     g_autoptr(GHashTable) requests = set_of(q_dir_numbers(REQUEST_DIR, REQUEST_SUFFIX));
-    g_autoptr(GHashTable) here =
-        set_of(jobs->len > 0 || g_hash_table_size(vmids) > 0 ? guest_list_polled(cfs) : NULL);
+    bool is_idle = jobs->len + g_hash_table_size(vmids) + g_hash_table_size(requests) == 0;
+    g_autoptr(GHashTable) here = set_of(is_idle ? NULL : guest_list_polled(cfs));
+    g_autoptr(GList) requested = g_hash_table_get_keys(requests);
     Step step = { inspection, cfs, jobs };
     int64_t end_ms = q_clock_mono_ms() + BUDGET_MS;
 
@@ -448,6 +449,16 @@ inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs)
         if (strcmp(job->target, cfs_client_node(cfs)) == 0
             || g_hash_table_contains(here, GUINT_TO_POINTER(job->vmid))) {
             g_hash_table_add(vmids, GUINT_TO_POINTER(job->vmid));
+        }
+    }
+    /* A replica that has lost its job is inspected on request, as after the deletion of an image.
+     */
+    for (GList *item = requested; item != NULL; item = item->next) {
+        g_autoptr(GPtrArray) replicas = replica_list(GPOINTER_TO_UINT(item->data));
+
+        if (replicas->len > 0 && !replica_is_of_move(replicas->pdata[0])
+            && !g_hash_table_contains(here, item->data)) {
+            g_hash_table_add(vmids, item->data);
         }
     }
     g_hash_table_foreach_remove(inspection->turns, is_not_in, vmids);

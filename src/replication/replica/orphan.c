@@ -36,6 +36,19 @@ orphan_is_wanted(const Replica *replica, GPtrArray *jobs, const char *node)
 }
 
 bool
+orphan_lacks_job(uint32_t vmid, const char *id, GPtrArray *jobs, const char *node)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (strcmp(job->id, id) == 0 || (job->vmid == vmid && strcmp(job->target, node) == 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
 orphan_is_destroyed(CfsClient *cfs, const Replica *replica)
 {
     g_auto(ReplicaContext) context = { .history = guest_history_read(cfs, replica->vmid, NULL),
@@ -211,7 +224,7 @@ may_be_only_intact(CfsClient *cfs, const Replica *replica)
     return verify_record_protects(cfs, replica->job);
 }
 
-/* Found images stay as they are, and are listed until they are freed. */
+/* Found images, and those of a lost job, stay as they are, and are listed until they are freed. */
 static bool
 keep_found(Replica *replica, StorageSet *set)
 {
@@ -286,6 +299,18 @@ confirm_found(StorageSet *set, Replica *replica)
     }
 }
 
+/* D3: the removal of a job deletes its replica first, so an editor may have dropped this job. */
+static bool
+has_lost_job(CfsClient *cfs, const Replica *replica, GPtrArray *jobs)
+{
+    g_autoptr(GError) unknown = NULL;
+    g_autofree char *owner = guest_find_node(cfs, replica->vmid, &unknown);
+
+    return (owner != NULL || unknown != NULL) && !replica_is_of_move(replica)
+           && replica->now.volumes->len > 0
+           && orphan_lacks_job(replica->vmid, replica->job, jobs, cfs_client_node(cfs));
+}
+
 void
 orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
 {
@@ -305,7 +330,8 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
     if (set != NULL && replica->found && orphan_is_destroyed(cfs, replica)) {
         confirm_found(set, replica);
     }
-    if (set != NULL && replica->found && !orphan_is_destroyed(cfs, replica)) {
+    if (set != NULL && (replica->found || has_lost_job(cfs, replica, jobs))
+        && !orphan_is_destroyed(cfs, replica)) {
         keep_found(replica, set);
     } else if (set != NULL
                && (orphan_is_destroyed(cfs, replica)

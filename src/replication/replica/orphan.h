@@ -9,6 +9,9 @@
 /** orphan_is_wanted: one of @jobs (element-type ReplicationJob) copies it to @node. */
 bool orphan_is_wanted(const Replica *replica, GPtrArray *jobs, const char *node);
 
+/** orphan_lacks_job: @jobs have no job @id, and no other that replicates VM @vmid to @node. */
+bool orphan_lacks_job(uint32_t vmid, const char *id, GPtrArray *jobs, const char *node);
+
 /** orphan_is_destroyed: the VM that @replica is of has been destroyed. */
 bool orphan_is_destroyed(CfsClient *cfs, const Replica *replica);
 

@@ -10,6 +10,7 @@
 #include "replication/replica/copy_reports.h"
 #include "replication/core/plan.h"
 #include "replication/replica/durability.h"
+#include "replication/replica/orphan.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_disks.h"
 #include "replication/replica/stale.h"
@@ -180,6 +181,22 @@ advise_run(JsonObject *row, CfsClient *cfs, const ReplicationJob *job, const cha
     }
 }
 
+/* The doctor prints the command that deletes these volumes. */
+static void
+put_jobless(JsonObject *row, const Replica *replica)
+{
+    g_autoptr(GString) volids = g_string_new(NULL);
+
+    for (guint i = 0; i < replica->now.volumes->len; i++) {
+        const char *volid = replica->now.volumes->pdata[i];
+
+        if (strcmp(q_json_string(replica->faults, volid, ""), REPLICA_FAULT_MISSING) != 0) {
+            g_string_append_printf(volids, "%s%s", volids->len > 0 ? " " : "", volid);
+        }
+    }
+    put_string(row, "jobless", volids->len > 0 ? volids->str : NULL);
+}
+
 /* Returns: NULL if the VM is on no node, or unless @own on this one. */
 static JsonObject *
 row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool own)
@@ -220,6 +237,10 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         if (job != NULL && !own) {
             advise_run(row, cfs, job, node);
         }
+        if (!own && !replica->found
+            && orphan_lacks_job(replica->vmid, replica->job, jobs, context.node)) {
+            put_jobless(row, replica);
+        }
         if (verify_record_suspects(cfs, jobs, replica->vmid, cfs_client_node(cfs))) {
             json_object_set_int_member(row, "differs", 1);
         }
@@ -243,6 +264,7 @@ shorten(JsonObject *status, const char *name, JsonNode *node, gpointer data)
     JsonObject *row = json_node_get_object(node);
 
     json_object_remove_member(row, "job");
+    json_object_remove_member(row, "jobless");
     if (json_object_has_member(row, "not_durable")) {
         json_object_set_string_member(row, "not_durable", "see its log");
     }

@@ -12,7 +12,7 @@ is_expected(JsonObject *finding)
     const char *check = q_json_string(finding, "check", "");
 
     return q_is_word_of("version maintenance rolling-update backup confinement zfs-headers "
-                        "zfs-encrypted-send diverged-data",
+                        "zfs-encrypted-send diverged-data replica-without-job",
                         check)
            || g_str_has_prefix(check, "upgrade-")
            || g_str_has_prefix(q_json_string(finding, "text", ""), "Running VMs that HA does not")
