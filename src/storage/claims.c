@@ -23,8 +23,9 @@ struct ClaimView {
     CfsClient *cfs;
     StorageSet *set;
     VolumeResolver *resolver;
-    GHashTable *files;   /* path -> StoredFile */
-    GHashTable *evicted; /* VM ID -> ClaimRun */
+    GHashTable *files;    /* path -> StoredFile */
+    GHashTable *evicted;  /* VM ID -> ClaimRun */
+    bool all_nodes_claim; /* known to be so; the cluster version does not fall */
 };
 
 static void
@@ -241,8 +242,8 @@ claim_view_overlaps(ClaimView *view, const char *volume, const char *other)
            && (volume_identity_overlaps(a, b) || volume_identity_overlaps(b, a));
 }
 
-static void
-resolve_claims(ClaimView *view, const GPtrArray *claims)
+void
+claim_view_resolve(ClaimView *view, const GPtrArray *claims)
 {
     g_autoptr(GPtrArray) volumes = g_ptr_array_new();
 
@@ -307,7 +308,9 @@ add_configured_users(ClaimView *view, const char *volume, uint32_t except, GArra
 {
     uint32_t last = 0;
 
-    for (bool more = !cluster_version_at_least(view->cfs, CLAIMS_SINCE_VERSION); more;) {
+    view->all_nodes_claim =
+        view->all_nodes_claim || cluster_version_at_least(view->cfs, CLAIMS_SINCE_VERSION);
+    for (bool more = !view->all_nodes_claim; more;) {
         JsonObject *arguments = q_json_with_int("after", last);
 
         json_object_set_string_member(arguments, "containing", volume_own_name(volume));
@@ -344,7 +347,7 @@ add_indexed_users(ClaimView *view, uint32_t owner, const char *volume, uint32_t 
             g_ptr_array_add(copies, claim);
         }
     }
-    resolve_claims(view, copies);
+    claim_view_resolve(view, copies);
     for (guint i = 0; i < copies->len; i++) {
         const VolumeClaim *claim = copies->pdata[i];
 

@@ -37,6 +37,9 @@ GPtrArray *claim_view_all_holders(ClaimView *view, GError **error);
 /** claim_view_overlaps: both names mean one volume on this node. */
 bool claim_view_overlaps(ClaimView *view, const char *volume, const char *other);
 
+/** claim_view_resolve: resolves the volumes of @claims with one request for each storage. */
+void claim_view_resolve(ClaimView *view, const GPtrArray *claims);
+
 /** claim_view_owners: (transfer full): VolumeClaim.owners for @volume */
 char *claim_view_owners(ClaimView *view, const char *volume);
 

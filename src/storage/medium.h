@@ -9,6 +9,11 @@
 void storage_set_expect(StorageSet *set, const char *text);
 const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
 
+/** storage_batch_begin: until storage_batch_end(), each medium of @set is accepted only once. It is
+ *  for a short loop over a VM's volumes. */
+void storage_batch_begin(StorageSet *set);
+void storage_batch_end(StorageSet *set);
+
 /** storage_last_verdict: of the latest activation; MEDIUM_EXPECTED if that did not get so far */
 MediumVerdict storage_last_verdict(const Storage *storage);
 MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's monitor */

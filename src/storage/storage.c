@@ -35,6 +35,7 @@ struct Storage {
     const QSection *section; /* borrowed from the set's configuration */
     const StoragePlugin *plugin;
     MediumVerdict verdict; /* of the latest activation */
+    unsigned accepted_in;  /* the batch in which its medium was last accepted */
 };
 
 struct StorageSet {
@@ -44,6 +45,7 @@ struct StorageSet {
     JsonObject *states; /* what this node's monitor says, or NULL */
     char *media;        /* the text of STORAGE_MEDIA_FILE; NULL: any medium is accepted */
     bool is_of_cluster;
+    unsigned batch, batches; /* the number of the current batch, 0: none; how many have begun */
 };
 
 static bool
@@ -340,6 +342,18 @@ storage_open_base(Storage *storage, GError **error)
     return NULL;
 }
 
+void
+storage_batch_begin(StorageSet *set)
+{
+    set->batch = ++set->batches;
+}
+
+void
+storage_batch_end(StorageSet *set)
+{
+    set->batch = 0;
+}
+
 MediumVerdict
 storage_last_verdict(const Storage *storage)
 {
@@ -358,6 +372,9 @@ attach(Storage *storage, GError **error)
 {
     const StorageSet *set = storage->set;
 
+    if (set->batch != 0 && storage->accepted_in == set->batch) {
+        return true;
+    }
     storage->verdict = MEDIUM_EXPECTED;
     if (storage->plugin->attach == NULL) {
         return true;
@@ -369,9 +386,14 @@ attach(Storage *storage, GError **error)
         return true;
     }
     g_autoptr(JsonObject) entry = storage_media_entry(set->media, storage->id);
-    return storage_mark_judge(storage->section, entry, set->node, &storage->verdict, error)
-           && (!medium_verdict_refuses(storage->verdict)
-               || storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error));
+    if (!storage_mark_judge(storage->section, entry, set->node, &storage->verdict, error)) {
+        return false;
+    }
+    if (medium_verdict_refuses(storage->verdict)) {
+        return storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error);
+    }
+    storage->accepted_in = set->batch;
+    return true;
 }
 
 /* A caller would only wait for a dead storage. One on another medium responds, so attach() decides

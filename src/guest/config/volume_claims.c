@@ -159,6 +159,9 @@ guest_claims_check(const GuestCall *call, const GuestSection *section, const cha
         return false;
     }
     g_autoptr(GPtrArray) claims = volume_claims_of(claimant.set, section, call->vmid);
+    if (key == nullptr) {
+        claim_view_resolve(claimant.view, claims);
+    }
     for (guint i = claims->len; i-- > 0;) {
         const VolumeClaim *claim = claims->pdata[i];
 
@@ -193,6 +196,7 @@ claim_all(const Claimant *claimant, const GuestSection *section, const char *sta
         section != nullptr ? volume_claims_of(claimant->set, section, vmid) : volume_claims_new();
     g_autoptr(GPtrArray) taken = g_ptr_array_new();
 
+    claim_view_resolve(claimant->view, wanted);
     for (guint i = 0; i < wanted->len; i++) {
         if (!take(claimant, wanted->pdata[i], taken, error)) {
             return false;

@@ -35,6 +35,7 @@
 #include "guest/volume/image_locks.h"
 #include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
+#include "storage/medium.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -322,7 +323,9 @@ meet_needs(Start *start, const GuestNeeds *needs, GError **error)
     if (set == NULL) {
         return false;
     }
+    storage_batch_begin(set);
     g_autoptr(GuestNode) node = guest_node_probe(call->cfs, set, needs);
+    storage_batch_end(set);
     if (start->state != NULL) {
         guest_node_ignore_configured_cpu(node);
     }

@@ -18,6 +18,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/identity.h"
+#include "storage/medium.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 #define MAX_GIB                                                                                    \
@@ -182,7 +183,7 @@ open_others(StorageSet *set, const GuestSection *section, Opening opening, GHash
 }
 
 static GHashTable *
-open_all(StorageSet *set, const GuestSection *section, Opening opening, GError **error)
+open_each(StorageSet *set, const GuestSection *section, Opening opening, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(section, error);
     g_autoptr(GHashTable) volumes =
@@ -204,6 +205,15 @@ open_all(StorageSet *set, const GuestSection *section, Opening opening, GError *
     return drives != NULL && open_others(set, section, opening, volumes, error)
                ? g_steal_pointer(&volumes)
                : NULL;
+}
+
+static GHashTable *
+open_all(StorageSet *set, const GuestSection *section, Opening opening, GError **error)
+{
+    storage_batch_begin(set);
+    GHashTable *volumes = open_each(set, section, opening, error);
+    storage_batch_end(set);
+    return volumes;
 }
 
 GHashTable *
