@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "cfs/client/conversion.h"
 #include "cfs/client/read_optional.h"
+#include "ops/conversion/disk_lists.h"
 #include "ops/conversion/options.h"
 #include "guest/core/confine_rule.h"
 #include "ops/conversion/confine.h"
@@ -15,6 +16,7 @@ typedef struct {
 static const ConversionRow rows[] = {
     { "pve-compat", conversion_remove_compat },
     { GUEST_CONFINE_CONVERSION, conversion_confine },
+    { "disk-lists", conversion_list_disks },
     {},
 };
 
