@@ -3,7 +3,6 @@
 #include "backup/options.h"
 #include "backup/sha256.h"
 #include "backup/vm_priv.h"
-#include "cfs/client/cluster_version.h"
 #include "guest/operation/stored.h"
 
 /* The worker's part of a backup to a VMA archive, in a file or on standard output. */
@@ -33,7 +32,7 @@ record_partial(Backup *backup, GError **error)
     const char *storage = q_json_string(backup->target, "storage", NULL);
     const char *path = q_json_string(backup->target, "partial", NULL);
 
-    if (path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
+    if (path == NULL) {
         return true;
     }
     g_autofree char *name = g_path_get_basename(path);

@@ -28,7 +28,7 @@ static const QPropertyRow bwlimit_rows[] = {
 static const QPropertyRow ha_rows[] = {
     { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
       .standard = "conditional", .doc = "How HA resources are treated when their node shuts down." },
-    { "reboot_wait", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "300", .since = 5, .doc = "Seconds that HA VMs wait for their node to return from a reboot, before they start on another node. Not with the shutdown policy freeze." },
+    { "reboot_wait", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "300", .doc = "Seconds that HA VMs wait for their node to return from a reboot, before they start on another node. Not with the shutdown policy freeze." },
     { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "A preset for the tolerance: 4, 5 or 58 s with up to 8 nodes." },
     { "overcommit", Q_PROPERTY_BOOL, .standard = "1", .doc = "Recover a VM even if no node has its memory left. With 0, the VMs that are last in the start order wait for memory instead." },
     { "grace", Q_PROPERTY_INT, .min = 0, .max = 3600, .standard = "60", .doc = "Seconds that the cluster waits for missing nodes after it had lost quorum, before it recovers their VMs." },

@@ -5,15 +5,14 @@
 static const struct {
     const char *name;
     bool is_public;
-    const char *old_words; /* release 0.4.0 sends no reasons; its message contains these words */
 } reasons[Q_REASONS] = {
     [Q_REASON_MISSING_OBJECT] = { "missing-object" },
-    [Q_REASON_VM_ELSEWHERE]   = { "vm-elsewhere",  false, ".conf' does not exist: VM " },
+    [Q_REASON_VM_ELSEWHERE]   = { "vm-elsewhere" },
     [Q_REASON_STORAGE_FAULT]  = { "storage-fault" },
     [Q_REASON_CONTENT_TYPE]   = { "content-type" },
     [Q_REASON_LOGIN_REFUSED]  = { "login-refused" },
-    [Q_REASON_CLOCK_SKEW]     = { "clock-skew",    true,  "the new node's clock is" },
-    [Q_REASON_LINK1_MISSING]  = { "link1-missing", true,  "link 1 exists in cluster config" },
+    [Q_REASON_CLOCK_SKEW]     = { "clock-skew",    true },
+    [Q_REASON_LINK1_MISSING]  = { "link1-missing", true },
 };
 /* clang-format on */
 
@@ -37,11 +36,7 @@ has_reason(JsonObject *object, QReason reason)
 {
     JsonArray *names = q_json_array(object, "reasons");
 
-    if (names == NULL) {
-        return reasons[reason].old_words != NULL
-               && strstr(q_json_string(object, "message", ""), reasons[reason].old_words) != NULL;
-    }
-    for (guint i = 0; i < json_array_get_length(names); i++) {
+    for (guint i = 0; names != NULL && i < json_array_get_length(names); i++) {
         if (strcmp(q_json_string_at(names, i), reasons[reason].name) == 0) {
             return true;
         }

@@ -23,15 +23,14 @@ format_version_of(const char *release)
     return g_str_has_prefix(release, "0.") ? leading_number(release + strlen("0.")) : 0;
 }
 
-/* Releases 0.1.0 and 0.2.0 both call themselves 0.1.0. */
 static char *
 describe_format(int format)
 {
     if (format == 0) {
         return g_strdup("offline");
     }
-    return format <= FORMAT_VERSION_UNNAMED ? g_strdup("release 0.2.0 or older")
-                                            : g_strdup_printf("release 0.%d.0", format);
+    return format <= FORMAT_VERSION_UNREPORTED ? g_strdup("release 0.4.0 or older")
+                                               : g_strdup_printf("release 0.%d.0", format);
 }
 
 bool
@@ -39,17 +38,17 @@ format_version_check_node(int cluster_version, const char *node, int format, GEr
 {
     g_autofree char *release = describe_format(format);
 
-    if (format < cluster_version && cluster_version > FORMAT_VERSION_IMPLICIT) {
+    if (format < cluster_version && cluster_version > FORMAT_VERSION_OLDEST) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
                            "node '%s' runs %s, which cannot take part in a cluster of version %d. "
                            "Upgrade it to the release of the other nodes",
                            node, release, cluster_version);
     }
-    if (format < FORMAT_VERSION - 1) {
+    if (format < FORMAT_VERSION_OLDEST) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
                            "node '%s' runs %s, and running nodes may differ by only one release. "
                            "Upgrade it to 0.%d.0, and further once no node is older than that",
-                           node, release, FORMAT_VERSION - 1);
+                           node, release, FORMAT_VERSION_OLDEST);
     }
     if (format > cluster_version + 1) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
@@ -115,7 +114,7 @@ ClusterVersion *
 cluster_version_from_json(JsonObject *object)
 {
     ClusterVersion *cluster =
-        cluster_version_new((int)q_json_int(object, "version", FORMAT_VERSION_IMPLICIT));
+        cluster_version_new((int)q_json_int(object, "version", FORMAT_VERSION_OLDEST));
     JsonObject *formats = q_json_object(object, "formats");
     g_autoptr(GList) nodes = formats != NULL ? json_object_get_members(formats) : NULL;
 

@@ -8,10 +8,12 @@
  * N is used only in a cluster of version N. This module has the rules and their messages.
  */
 #define FORMAT_VERSION 6
-#define FORMAT_VERSION_IMPLICIT 4 /* of a cluster that has committed no version */
-#define FORMAT_VERSION_UNNAMED 2  /* at most, of a node that does not publish its release */
+/* The oldest release that may run beside this one. No cluster counts as older, whatever it stored.
+ */
+#define FORMAT_VERSION_OLDEST (FORMAT_VERSION - 1)
+#define FORMAT_VERSION_UNREPORTED 4 /* at most, of a node that reports none */
 
-/** format_version_of: @release: "0.4.0", or "0.4.0+format5" for a build between two releases.
+/** format_version_of: @release: "0.5.0", or "0.5.0+format6" for a build between two releases.
  *  Returns: 0 if @release has neither form */
 int format_version_of(const char *release);
 
@@ -44,7 +46,7 @@ JsonObject *cluster_version_json(const ClusterVersion *cluster); /* (transfer fu
 ClusterVersion *cluster_version_from_json(JsonObject *object);
 
 /** cluster_version_holders: the members that keep the cluster below @version, as
- *  "node2 (release 0.4.0), node3 (offline)". Returns: (transfer full) (nullable): NULL if none */
+ *  "node2 (release 0.5.0), node3 (offline)". Returns: (transfer full) (nullable): NULL if none */
 char *cluster_version_holders(const ClusterVersion *cluster, int version);
 
 /** cluster_version_check: @what: for the message, e.g. "the option 'reboot_wait'".

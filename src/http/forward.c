@@ -501,16 +501,6 @@ read_answer(GIOStream *tls, const char *node, GError **error)
 }
 
 JsonNode *
-http_forward_get_at(const char *own_node, const char *node, const char *address, const char *path,
-                    GError **error)
-{
-    ApiSession own = { .node = own_node };
-    g_autoptr(GIOStream) tls = open_call(&own, node, address, API_GET, path, NULL, "", error);
-
-    return read_answer(tls, node, error);
-}
-
-JsonNode *
 http_forward_unverified(const char *own_node, const char *node, const char *address, ApiVerb verb,
                         const char *path, JsonObject *parameters, GError **error)
 {

@@ -21,11 +21,6 @@ JsonNode *http_forward_kept(HttpKept *kept, const ApiSession *session, const cha
                             ApiVerb verb, const char *path, JsonObject *parameters, ApiExtra *extra,
                             GError **error);
 
-/** http_forward_get_at: a GET as root of @own_node, to the numeric @address of @node, even if that
- *  node counts as offline. Certificates and errors as above. */
-JsonNode *http_forward_get_at(const char *own_node, const char *node, const char *address,
-                              const char *path, GError **error);
-
 /** http_forward_unverified: a call to @address without a ticket. Any certificate is accepted, so
  *  the caller must protect the parameters and authenticate the response. */
 JsonNode *http_forward_unverified(const char *own_node, const char *node, const char *address,

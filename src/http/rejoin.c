@@ -38,19 +38,15 @@ typedef enum { PEER_SILENT, PEER_RESPONDED, PEER_MAY_BE_BEHIND } PeerState;
 
 /* ------------------------------------------------------------------ in a contact's thread */
 
-/* A peer of an earlier release needs a ticket, and sends the file unencrypted. */
 static char *
 request_text(const Contact *contact, const char *proof, GError **error)
 {
-    g_autofree char *old_path = g_strdup_printf("/nodes/%s/corosync-conf", contact->peer);
     g_autoptr(JsonObject) parameters = q_json_with_string("node", contact->node);
 
-    q_json_set_optional(parameters, "proof", proof);
+    json_object_set_string_member(parameters, "proof", proof);
     g_autoptr(JsonNode) response =
-        proof != NULL
-            ? http_forward_unverified(contact->node, contact->peer, contact->address, API_GET,
-                                      SEALED_CONF_PATH, parameters, error)
-            : http_forward_get_at(contact->node, contact->peer, contact->address, old_path, error);
+        http_forward_unverified(contact->node, contact->peer, contact->address, API_GET,
+                                SEALED_CONF_PATH, parameters, error);
 
     return response != NULL && json_node_get_value_type(response) == G_TYPE_STRING
                ? json_node_dup_string(response)
@@ -76,16 +72,11 @@ request_conf(Contact *contact, CfsClient *cfs)
     g_autofree char *text = proof != NULL ? request_text(contact, proof, &why) : NULL;
     bool is_behind = false;
 
+    if (text == NULL && why != NULL) {
+        return why->code == Q_ERROR_DENIED ? PEER_MAY_BE_BEHIND : PEER_SILENT;
+    }
     if (text != NULL) {
         missed_conf_take(cfs, contact->node, text, &is_behind, &refusal);
-    } else if (why == NULL || why->code == Q_ERROR_UNSUPPORTED
-               || why->code == Q_ERROR_UNAUTHENTICATED) {
-        text = request_text(contact, NULL, NULL);
-        if (text != NULL) {
-            missed_conf_install(cfs, contact->node, text, &refusal);
-        }
-    } else {
-        return why->code == Q_ERROR_DENIED ? PEER_MAY_BE_BEHIND : PEER_SILENT;
     }
     log_refusal(contact, refusal);
     return is_behind ? PEER_MAY_BE_BEHIND : PEER_RESPONDED;

@@ -701,6 +701,12 @@ monitor_doctor_upgrade(UpgradeFrom from, GError **error)
         return NULL;
     }
     Doctor doctor = { .rows = { json_array_new(), json_array_new() } };
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    g_autoptr(ClusterVersion) cluster = cfs != NULL ? cluster_version_read(cfs, NULL) : NULL;
+    if (from < UPGRADE_FROM_0_5 || (cluster != NULL && cluster->version < FORMAT_VERSION_OLDEST)) {
+        add_upgrade("one-release", "The package does not install below cluster version 5",
+                    "Upgrade every node to 0.5.0 first, and have all of them online.", &doctor);
+    }
     upgrade_checks_run("", from, add_upgrade, &doctor);
     return result_of(&doctor);
 }

@@ -215,9 +215,6 @@ static const Check checks[] = {
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },
 
-    { UPGRADE_FROM_0_4, "one-release", { "pve/corosync.conf", "nodeid:(?s:.*)nodeid:" },
-      "Running nodes may differ by only one release, so this cluster cannot be upgraded in one step",
-      "Upgrade every node to 0.5.0 first, one release at a time." },
     { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", NULL, is_unencrypted },
       "type=insecure and migration_unsecure take effect, so memory and disks are sent without encryption",
       "Remove it to keep the encryption." },

@@ -215,9 +215,8 @@ guest_firewall_is_on(const char *ability)
 void
 guest_node_check_firewall(GuestNode *node, const char *ability)
 {
-    const char *cause = ability == NULL || ability[0] == '\0'
-                            ? " it runs an older version, or quorate-netd is not running"
-                            : strchr(ability, ' ');
+    const char *cause = ability == NULL || ability[0] == '\0' ? " quorate-netd is not running"
+                                                              : strchr(ability, ' ');
 
     if (cause != NULL) {
         g_autofree char *why =

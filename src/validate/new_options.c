@@ -89,11 +89,6 @@ find_in_rules(GPtrArray *found, const char *text)
                 found, HA_RULE_AVOID_SINCE,
                 g_strdup_printf("'affinity negative' of rule '%s' in " RULES_FILE, rule->id));
         }
-        if (rule->by_domain || rule->is_preference) {
-            add_option(found, HA_RULE_PREFERENCE_SINCE,
-                       g_strdup_printf("'%s' of rule '%s' in " RULES_FILE,
-                                       rule->by_domain ? "scope domain" : "strict 0", rule->id));
-        }
     }
 }
 

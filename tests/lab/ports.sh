@@ -52,14 +52,12 @@ isnt "$(on node1 ip link show tap101i2)" "*,UP*" "a port that HA holds down stay
 on node1 ip link set tap101i2 dynamic off up
 
 unit node1 stop quorate-netd
-on node1 sh -ec 'ip link set tap101i1 nomaster; ip link set tap101i2 nomaster
-    rm /run/quorate/ports/tap101i2' # as if release 0.4.0 had started the VM
+on node1 ip link set tap101i1 nomaster
 is "$(port_faults node1)" "*VM 101 net1 has no network: its port is detached from 'vmbr7'*" "without quorate-netd the doctor reports a detached port"
 lab partition node1 node2
 within 60 eval '! node_is_quorate node1'
 unit node1 start quorate-netd
 soon 30 vmbr7 "quorate-netd attaches it when it starts, also without quorum" master_of node1 tap101i1
-soon 30 vmbr7 "and a port that has no record" master_of node1 tap101i2
 lab heal
 within 60 lab_is_whole && caught_up node1
 soon 30 "" "the doctor's findings end" port_faults node1

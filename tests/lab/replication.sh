@@ -55,11 +55,6 @@ same "$(lab history --overlaps 100)" "" "it never ran twice"
 has_sparse_data node1 "$(disk_path node1 100 virtio2)" 4096; ok "its disk of 4 TiB has returned with its data"
 [ "${2:-}" != short ] || exit 0
 
-# Killed in the moment in which all disks are of one instant, a run of 0.3.0 leaves the guest stopped.
-is_running() { on "$1" qm status 100 --verbose | grep -q 'qmpstatus: running'; }
-on node1 qm suspend 100 && on node1 touch /run/quorate/replication/100.paused && within 60 is_running node1
-ok "a guest that was stopped for a copy goes on, whoever has died"
-
 # A disk that goes to another storage while the guest runs is copied on.
 on node1 pvesm add dir second --path /var/lib/vz/second --content images > /dev/null
 on node1 qm disk move 100 virtio1 second --delete 1 > /dev/null

@@ -17,7 +17,7 @@ typedef struct {
 static const ApiParam backup_params[] = {
     API_PARAM(ConfigArgs, file, API_STRING, .optional = true, .min_length = 1,
               .doc = "The tar archive to create or replace."),
-    API_PARAM(ConfigArgs, storage, API_STORAGE, .optional = true, .since = 5,
+    API_PARAM(ConfigArgs, storage, API_STORAGE, .optional = true,
               .doc = "Save the archive in the catalog of this restic storage."),
     { 0 },
 };
@@ -76,7 +76,6 @@ const ApiMethod api_pvecm_fetch_backup = {
     .params = fetch_params,
     .access = "root",
     .talks = true,
-    .since = 5,
     .run = fetch_run,
 };
 

@@ -226,7 +226,7 @@ typedef struct {
                   .format = "pve-storage-path",                                                    \
                   .doc = "Also save the configuration, in this directory (root@pam only)."),       \
         API_PARAM(JobArgs, config_storage, API_STORAGE, API_NAME(BACKUP_CONFIG_STORAGE),           \
-                  .optional = true, .since = 5,                                                    \
+                  .optional = true,                                                                \
                   .doc = "Also save the configuration, on this restic storage (root@pam only)."),  \
         API_PARAM(JobArgs, enabled, API_BOOLEAN, .optional = true, .def = "1",                     \
                   .doc = "Run it on its schedule."),                                               \

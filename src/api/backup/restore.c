@@ -423,6 +423,5 @@ const ApiMethod api_qmrestore_continue = {
     .task_id = "vmid",
     .access = "root",
     .as_root = true,
-    .since = 5,
     .run = continue_run,
 };

@@ -49,21 +49,21 @@ bool api_restore_run(ApiCall *call, const ApiRestore *request, GError **error);
         API_PARAM(Type, bwlimit, API_KIB_S, .optional = true, API_MIN(0),                          \
                   .doc = "Limit for writing the restored disks, in KiB/s; 0: none."),              \
         API_PARAM(Type, storage_map, API_STRING, API_NAME("storage-map"), .optional = true,        \
-                  .format = "storage-pair-list", .since = 5,                                       \
+                  .format = "storage-pair-list",                                                   \
                   .doc = "Storages for the restored disks: OLD:NEW,..., or one for all."),         \
         API_PARAM(Type, bridge_map, API_STRING, API_NAME("bridge-map"), .optional = true,          \
-                  .format = "bridge-pair-list", .since = 5,                                        \
+                  .format = "bridge-pair-list",                                                    \
                   .doc = "Bridges for the restored NICs: OLD:NEW,..., or one for all."),           \
         API_PARAM(Type, live_restore, API_BOOLEAN, API_NAME("live-restore"), .optional = true,     \
-                  .def = "0", .since = 5,                                                          \
+                  .def = "0",                                                                      \
                   .doc = "Start the VM at once, and copy its disks while it runs. Only for a "     \
                          "storage of the type restic."),                                           \
-        API_PARAM(Type, rehearse, API_BOOLEAN, .optional = true, .def = "0", .since = 5,           \
+        API_PARAM(Type, rehearse, API_BOOLEAN, .optional = true, .def = "0",                       \
                   .doc = "Only test that the backup boots, in an isolated temporary VM. It gets "  \
                          "vmid if that is free, or else another ID."),                             \
         API_PARAM(Type, rehearse_bridge, API_STRING, API_NAME("rehearse-bridge"),                  \
-                  .optional = true, .format = "pve-bridge-id", .since = 5,                         \
+                  .optional = true, .format = "pve-bridge-id",                                     \
                   .doc = "An isolated bridge for a rehearsal; default: the links are down."),      \
         API_PARAM(Type, rehearse_timeout, API_INTEGER, API_NAME("rehearse-timeout"),               \
-                  .optional = true, .def = "600", API_MIN(1), API_MAX(86400), .since = 5,          \
+                  .optional = true, .def = "600", API_MIN(1), API_MAX(86400),                      \
                   .doc = "Seconds that a rehearsal waits for the guest agent.")

@@ -27,7 +27,7 @@ static const ApiParam vzdump_params[] = {
     API_PARAM(VzdumpArgs, job_id, API_STRING, API_NAME("job-id"), .optional = true,
               .max_length = 50, .pattern = "\\S+",
               .doc = "The field job-id of the notification (root@pam only)."),
-    API_PARAM(VzdumpArgs, compare, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
+    API_PARAM(VzdumpArgs, compare, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Read all data, also if dirty bitmaps allow an incremental backup to a "
                      "restic storage, and check those bitmaps."),
     API_PARAM(VzdumpArgs, to_stdout, API_BOOLEAN, API_NAME("stdout"), .optional = true,

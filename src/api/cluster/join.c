@@ -28,7 +28,7 @@ check_hostname(const char *name, const char *value, GError **error)
               .doc = "Votes of this node."),                                                       \
     CLUSTER_REPLACE_PARAM(ClusterJoin), CLUSTER_DRY_RUN_PARAM(ClusterJoin),                         \
     API_PARAM(ClusterJoin, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true,     \
-              .def = "0", .since = 5,                                                               \
+              .def = "0",                                                               \
               .doc = "Afterwards replace the cluster's keys, as 'pvecm rotate-keys' does. That "    \
                      "locks a replaced host out."),                                                 \
     API_PARAM(ClusterJoin, force, API_BOOLEAN, .optional = true, .def = "0",                           \

@@ -43,7 +43,6 @@ const ApiMethod api_cluster_config_rotate_keys = {
     .access = "root",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .run = rotate_run,
 };
 
@@ -81,7 +80,6 @@ const ApiMethod api_nodes_key_rotation = {
     .access = "root",
     .on_node = "node",
     .as_root = true,
-    .since = 5,
     .run = node_run,
 };
 
@@ -107,7 +105,6 @@ const ApiMethod api_cluster_config_key_id = {
     .columns = key_id_columns,
     .access = "world",
     .as_root = true,
-    .since = 5,
     .run = key_id_run,
 };
 
@@ -153,7 +150,6 @@ const ApiMethod api_cluster_config_member_key = {
     .columns = member_key_columns,
     .access = "root",
     .as_root = true,
-    .since = 5,
     .run = member_key_run,
 };
 
@@ -166,7 +162,6 @@ const ApiMethod api_cluster_config_token_member_key = {
     .columns = member_key_columns,
     .access = "world",
     .as_root = true,
-    .since = 5,
     .run = member_key_run,
 };
 

@@ -145,8 +145,7 @@ corosync_conf_run(ApiCall *call, const void *args, GError **error)
 const ApiMethod api_nodes_corosync_conf = {
     .verb = API_GET,
     .path = "/nodes/{node}/corosync-conf",
-    .doc = "The cluster's corosync.conf as this node has it; empty outside a cluster. A node that "
-           "missed a change requests it to rejoin.",
+    .doc = "The cluster's corosync.conf as this node has it; empty outside a cluster.",
     .params = (const ApiParam[]){ API_PARAM(NodeArgs, node, API_NODE, .doc = "Node name."), { 0 } },
     .returns = API_STRING,
     .access = "root",

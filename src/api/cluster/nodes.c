@@ -159,7 +159,7 @@ static const ApiParam join_conf_params[] = { PENDING_PARAMS, { 0 } };
 static const ApiParam undo_params[] = {
     PENDING_PARAMS,
     API_PARAM(UndoArgs, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true,
-              .def = "0", .since = 5,
+              .def = "0",
               .doc = "Start a key rotation when the node is removed, and then return 'rotating'."),
     { 0 },
 };

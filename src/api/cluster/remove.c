@@ -13,7 +13,7 @@
               .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or " \
                      "if it has the newest copy of a VM's disks."), \
     API_PARAM(ClusterDelete, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true, \
-              .def = "0", .since = 5, \
+              .def = "0", \
               .doc = "Afterwards replace the keys that the node knows, as 'pvecm rotate-keys' " \
                      "does. On a terminal, the command asks unless this is given."), \
     CLUSTER_DRY_RUN_PARAM(ClusterDelete)

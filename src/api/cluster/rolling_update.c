@@ -55,7 +55,7 @@ static const ApiParam start_params[] = {
               .max_length = COMMAND_MAX_LENGTH, .secret = true,
               .doc = "Shell command to run on each node (root@pam only). By default a "
                      "non-interactive apt-get update and dist-upgrade."),
-    API_PARAM(UpdateArgs, package, API_STRING, .optional = true, .min_length = 1, .since = 5,
+    API_PARAM(UpdateArgs, package, API_STRING, .optional = true, .min_length = 1,
               .doc = "Package file of Quorate on this node, to check and install on each node "
                      "instead of running a command (root@pam only)."),
     API_PARAM(UpdateArgs, reboot, API_BOOLEAN, .optional = true,

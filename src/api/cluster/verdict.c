@@ -144,7 +144,6 @@ const ApiMethod api_cluster_verdict_accept = {
     .access = MAY_ACCEPT,
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .run = accept_run,
 };
 
@@ -176,7 +175,6 @@ const ApiMethod api_cluster_verdict_reopen = {
     .access = MAY_ACCEPT,
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .run = reopen_run,
 };
 

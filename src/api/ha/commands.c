@@ -7,7 +7,6 @@
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/recover.h"
-#include "cfs/client/cluster_version.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/state.h"
 
@@ -202,10 +201,6 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
     bool is_offline = !node_down_is_online(cfs, args->node) || state == HA_NODE_FENCE;
     g_autofree char *line = g_strdup_printf("%s-%s-maintenance %s", args->action,
                                             enable && is_offline ? "offline" : "node", args->node);
-    if (enable && is_offline
-        && !cluster_version_require(cfs, 5, "maintenance of an offline node", error)) {
-        return NULL;
-    }
     return !enable || ha_check_armed(status, error) ? queue(call, line, error) : NULL;
 }
 
@@ -318,7 +313,6 @@ const ApiMethod api_ha_recover = {
     .access = MAY_ACT,
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .run = recover_run,
 };
 

@@ -439,8 +439,7 @@ accept_replaced_disks(ApiCall *call, CfsClient *cfs, const char *sid)
                                 : NULL;
     g_autoptr(GHashTable) online = node != NULL ? cfs_online_nodes(cfs) : NULL;
 
-    if (online == NULL || !g_hash_table_contains(online, node)
-        || !cluster_version_at_least(cfs, 5)) {
+    if (online == NULL || !g_hash_table_contains(online, node)) {
         return;
     }
     Ops *ops = api_ops(call);

@@ -46,7 +46,7 @@ typedef struct {
                          "ones. Keep separate: "                                                   \
                          "never run them on the same node; here the default is 1."),               \
         API_PARAM(RuleArgs, scope, API_ENUM, .optional = true, .def = "node",                      \
-                  API_VALUES("node", "domain"), .since = HA_RULE_PREFERENCE_SINCE,                 \
+                  API_VALUES("node", "domain"),                                                    \
                   .doc = "Keep separate: with domain, the resources also prefer different "        \
                          "failure domains."),                                                      \
         API_PARAM(                                                                                 \
@@ -175,9 +175,6 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
     }
     bool ok =
         check_nodes(call, cfs, rule, error)
-        && (!rule->is_preference || !api_given(call, "strict")
-            || cluster_version_require(cfs, HA_RULE_PREFERENCE_SINCE,
-                                       "the option 'strict 0' of a keep-separate rule", error))
         && (!rule->avoids || !api_given(call, "affinity")
             || cluster_version_require(cfs, HA_RULE_AVOID_SINCE, "a rule that avoids nodes", error))
         && check_resources(cfs, rule, previous, error);

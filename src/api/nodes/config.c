@@ -120,7 +120,7 @@ static const ApiParam set_params[] = {
               .optional = true, .def = "0", API_MIN(0), API_MAX(NODE_CONFIG_ONBOOT_DELAY_MAX_S),
               .doc = DELAY_DOC),
     API_PARAM(ConfigArgs, domain, API_STRING, API_NAME(NODE_CONFIG_DOMAIN), .optional = true,
-              .format = "failure-domain", .since = NODE_CONFIG_DOMAIN_SINCE, .doc = DOMAIN_DOC),
+              .format = "failure-domain", .doc = DOMAIN_DOC),
     API_PARAM(ConfigArgs, description, API_STRING, .optional = true,
               .max_length = DESCRIPTION_MAX_LENGTH, .doc = "Free-form description."),
     API_PARAM(ConfigArgs, delete, API_LIST, .optional = true,

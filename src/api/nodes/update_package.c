@@ -16,7 +16,7 @@ check_id(const char *name, const char *value, GError **error)
 #define PATH "/nodes/{node}/update-package"
 #define NODE API_PARAM(PackageArgs, node, API_NODE, .doc = "The node.")
 #define ID API_PARAM(PackageArgs, id, API_STRING, .check = check_id, .doc = "ID of the copy.")
-#define AS_ROOT .access = "root", .on_node = "node", .as_root = true, .since = 5
+#define AS_ROOT .access = "root", .on_node = "node", .as_root = true
 
 static const ApiParam copy_params[] = { NODE, ID, { 0 } };
 

@@ -54,7 +54,6 @@ describe(size_t n, ApiParam *param)
         .words = key->words,
         .properties = key->properties,
         .secret = strcmp(key->name, "cipassword") == 0,
-        .since = strcmp(key->name, "confine") == 0 ? 5 : 0,
     };
     if (key->pattern != NULL && guest_key_unset_by_empty(key)) {
         g_autofree char *or_empty = g_strdup_printf("(%s)?", key->pattern);

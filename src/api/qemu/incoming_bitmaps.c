@@ -149,6 +149,5 @@ const ApiMethod api_qemu_incoming_bitmaps = {
     .access = "root",
     .on_node = "node",
     .as_root = true,
-    .since = 5,
     .run = bitmaps_run,
 };

@@ -53,7 +53,6 @@ const ApiMethod api_revisions_erase_on_node = {
     .access = "root",
     .on_node = "node",
     .as_root = true,
-    .since = 5,
     .run = node_run,
 };
 
@@ -184,6 +183,5 @@ const ApiMethod api_revisions_erase = {
     .access = "root",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .run = cluster_run,
 };

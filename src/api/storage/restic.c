@@ -214,7 +214,6 @@ const ApiMethod api_storage_verify = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .prepare = upkeep_prepare,
     .run = verify_run,
 };
@@ -237,7 +236,6 @@ const ApiMethod api_storage_compact = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .prepare = upkeep_prepare,
     .run = compact_run,
 };

@@ -141,7 +141,6 @@ const ApiMethod api_storage_sync = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .prepare = sync_prepare,
     .run = sync_run,
 };
@@ -269,7 +268,6 @@ const ApiMethod api_storage_recover = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
-    .since = 5,
     .prepare = recover_prepare,
     .run = recover_run,
 };

@@ -14,18 +14,25 @@ read_number(QReader *reader)
     return (int)q_get_var_max(reader, G_MAXINT);
 }
 
-int
-record_cluster_version(const Records *records)
+static int
+stored_version(const Records *records)
 {
     GBytes *value = records_get(records, RECORD_KEY);
     QReader reader;
 
     if (value == NULL) {
-        return FORMAT_VERSION_IMPLICIT;
+        return 0;
     }
     q_reader_init_bytes(&reader, value);
-    int version = read_number(&reader);
-    return MAX(version, FORMAT_VERSION_IMPLICIT);
+    return read_number(&reader);
+}
+
+int
+record_cluster_version(const Records *records)
+{
+    int stored = stored_version(records);
+
+    return MAX(stored, FORMAT_VERSION_OLDEST);
 }
 
 void
@@ -40,7 +47,7 @@ cluster_version_apply(Edit *edit, const UpdateChange *change)
     if (change->number > G_MAXINT) {
         return UPDATE_BAD;
     }
-    if (change->number > record_cluster_version(edit->state->records)) {
+    if (change->number > stored_version(edit->state->records)) {
         GByteArray *value = g_byte_array_new();
 
         q_put_var(value, (uint64_t)change->number);
@@ -65,7 +72,7 @@ cluster_version_read_report(Replica *r, const MessageHeader *header, QReader *re
     int version = read_number(reader);
 
     if (member == NULL || reader->failed) {
-        return; /* release 0.4.0 reports neither */
+        return;
     }
     member->format = format;
     member->format_incarnation = header->incarnation;
@@ -81,7 +88,7 @@ format_of(const Replica *r, const Member *member, uint64_t incarnation)
     if (member->node_id == r->node_id) {
         return r->format;
     }
-    return member->format_incarnation == incarnation ? member->format : FORMAT_VERSION_IMPLICIT;
+    return member->format_incarnation == incarnation ? member->format : FORMAT_VERSION_UNREPORTED;
 }
 
 static int
@@ -149,5 +156,5 @@ replica_member_format(const Replica *r, uint32_t node_id)
     if (member->has_state) {
         return format_of(r, member, member->incarnation);
     }
-    return member->is_refused ? MAX(member->format, FORMAT_VERSION_IMPLICIT) : member->format;
+    return member->is_refused ? MAX(member->format, FORMAT_VERSION_UNREPORTED) : member->format;
 }

@@ -85,7 +85,7 @@ bool record_off(const Records *records, const char *node, OffRecord *out);
 bool record_dead(const Records *records, uint32_t vmid, DeadRecord *out);
 bool record_sender(const Records *records, uint32_t node_id, SenderRecord *out);
 bool record_epochs(const Records *records, EpochsRecord *out);
-int record_cluster_version(const Records *records); /* FORMAT_VERSION_IMPLICIT without a record */
+int record_cluster_version(const Records *records); /* at least FORMAT_VERSION_OLDEST */
 /** record_last_of: number of the last accepted update of this process of the node; 0: none */
 uint64_t record_last_of(const Records *records, uint32_t node_id, uint64_t incarnation);
 

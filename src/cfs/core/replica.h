@@ -248,8 +248,9 @@ bool replica_disk_hangs(const Replica *replica);
 uint64_t replica_lineage(const Replica *replica); /* of the committed state (S5); 0: none */
 
 int replica_cluster_version(const Replica *replica); /* committed */
-/** replica_member_format: the format version of a node in the view, or FORMAT_VERSION_IMPLICIT for
- *  every release that reports none. Returns: 0 if the node is not in the view, or has not spoken */
+/** replica_member_format: the format version of a node in the view, or FORMAT_VERSION_UNREPORTED
+ * for every release that reports none. Returns: 0 if the node is not in the view, or has not spoken
+ */
 int replica_member_format(const Replica *replica, uint32_t node_id);
 
 /** What the witness is for this cluster (S3). */

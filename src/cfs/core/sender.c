@@ -57,26 +57,8 @@ encode_forms(const Replica *r, Request *request, Update *update)
         request->format = (int)first->number;
         return;
     }
+    update_use_diffs(update, r->visible->tree);
     request->update = update_encode(update);
-    if (update_use_diffs(update, r->visible->tree)) {
-        request->newer = update_encode(update);
-        request->format = FORMAT_OF_DIFFS;
-    }
-}
-
-static bool
-fits(GBytes *update)
-{
-    return update != NULL && g_bytes_get_size(update) <= UPDATE_BYTES_MAX - 1024;
-}
-
-/* Returns: (nullable): the encoding of @request that this epoch can take */
-static GBytes *
-usable_form(const Replica *r, const Request *request)
-{
-    if (fits(request->newer) && may_use_newer(r, request))
-        return request->newer;
-    return fits(request->update) ? request->update : NULL;
 }
 
 /* ------------------------------------------------------------------ in */
@@ -113,7 +95,7 @@ sender_request(Replica *r, uint64_t client, uint64_t id, Update *update)
     } else {
         update_void_proofs(update);
         Request *request = sender_add(r, client, id, update);
-        if (!fits(request->update) && !fits(request->newer)) {
+        if (g_bytes_get_size(request->update) > UPDATE_BYTES_MAX - 1024) {
             g_queue_remove(&r->waiting, request);
             answer_code(r, request, UPDATE_TOO_BIG);
             request_free(request);
@@ -252,9 +234,8 @@ make_body(Replica *r, Request *request)
         envelope_encode(bytes, &envelope, encoded);
         request->uses_newer = false;
     } else {
-        GBytes *form = usable_form(r, request);
-        envelope_encode(bytes, &envelope, form);
-        request->uses_newer = form == request->newer;
+        request->uses_newer = request->newer != NULL && may_use_newer(r, request);
+        envelope_encode(bytes, &envelope, request->uses_newer ? request->newer : request->update);
     }
     g_clear_pointer(&request->body, g_bytes_unref);
     request->body = g_byte_array_free_to_bytes(bytes);
@@ -280,10 +261,6 @@ collect_again(Replica *r, GPtrArray *requests)
         request->from = request->number == reach.number ? reach.offset : 0;
         bool is_unreadable =
             request->uses_newer && !may_use_newer(r, request); /* since a new epoch */
-        if (is_unreadable && !request->abandoned && usable_form(r, request) == NULL) {
-            answer_code(r, request, UPDATE_UNKNOWN);
-            request->abandoned = true;
-        }
         if (is_unreadable)
             request->from = 0;
         if (request->from == 0 && (request->abandoned || request->query != 0 || is_unreadable)) {
@@ -352,11 +329,6 @@ sender_idle(Replica *r)
     bool gathered = gathered_ms(r) <= r->now.mono_ms;
     while (gathered && r->flight.length < REPLICA_IN_FLIGHT_MAX && r->waiting.length > 0) {
         Request *request = g_queue_pop_head(&r->waiting);
-        if (usable_form(r, request) == NULL) {
-            answer_code(r, request, UPDATE_TOO_BIG);
-            request_free(request);
-            continue;
-        }
         request->stage = REQUEST_FLIGHT;
         request->sent_ms = r->now.mono_ms;
         make_body(r, request);

@@ -54,12 +54,10 @@ typedef enum {
     CHANGE_EPOCH,       /* data: database ids that joined the epoch `number` (S6) */
     CHANGE_HELLO,       /* nothing: the envelope says the boot */
     CHANGE_LEASE_TIMES, /* name, generation, number: K, number2: L, data: lease_times.c */
-    /* sent only in an epoch whose members all have format version 5 */
-    CHANGE_DIFF,            /* of the tree: path[0], data: diff.h */
+    CHANGE_DIFF,        /* of the tree: path[0], data: diff.h */
     CHANGE_CLUSTER_VERSION, /* number */
 } UpdateChangeKind;
 #define CHANGE_KINDS (CHANGE_CLUSTER_VERSION + 1)
-#define FORMAT_OF_DIFFS 5
 #define CHANGE_TREE_LAST CHANGE_UNLOCK
 #define UPDATE_TEXTS 5
 

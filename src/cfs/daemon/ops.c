@@ -478,9 +478,6 @@ op_records(CfsRequest *request, gpointer data)
         json_object_set_array_member(ok, "offs", offs_json(replica));
         json_object_set_object_member(ok, "boots", boots_json(replica));
         json_object_set_int_member(ok, "lineage", (int64_t)replica_lineage(replica));
-        json_object_set_int_member(
-            ok, "level",
-            replica_cluster_version(replica)); /* the LRM of 0.4.0 suspends no VM without it */
     }
     cfs_request_ok(request, ok);
 }

@@ -15,7 +15,6 @@
 enum {
     TICK_MS = 1000,
     UNKNOWN_TICKS_MAX = 5, /* for which a member may be there without having named its boot */
-    FIRST_VERSION = 5,     /* an older release would let the record go out of date */
 };
 
 struct CfsPresenceKeeper {
@@ -55,8 +54,7 @@ is_wanted(const CfsDaemon *daemon)
 {
     const TreeEntry *jobs = tree_lookup(cfs_host_tree(daemon->host), "replication.cfg");
 
-    return jobs != NULL && jobs->data != NULL && g_bytes_get_size(jobs->data) > 1
-           && replica_cluster_version(cfs_host_replica(daemon->host)) >= FIRST_VERSION;
+    return jobs != NULL && jobs->data != NULL && g_bytes_get_size(jobs->data) > 1;
 }
 
 /* Two quorums need not share a node after a forced recovery, or across changes of the voters. */

@@ -2,11 +2,10 @@
 #include "base/conversion_record.h"
 #include "cfs/daemon/change_counter.h"
 #include "sys/log.h"
-#include "sys/version.h"
 
 enum {
     RETRY_MS = 1000,
-    STATUS_WAIT_MS = 5000, /* for the status keys of a node that has just come online */
+    STATUS_WAIT_MS = 5000, /* for the report of a node that has just come online */
 };
 
 struct CfsVersionKeeper {
@@ -14,28 +13,8 @@ struct CfsVersionKeeper {
     int logged_version;
     bool is_raising;
     guint raise_source;
-    guint status_source; /* runs while status keys may be missing */
+    guint status_source; /* runs while reports may be missing */
 };
-
-/* Releases up to 0.4.0 differ only in their status keys. */
-static int
-member_format(const CfsVersionKeeper *keeper, const CorosyncNode *node)
-{
-    const CfsDaemon *daemon = keeper->daemon;
-    int format = replica_member_format(cfs_host_replica(daemon->host), node->id);
-    const char *release = cfs_status_value(daemon->status, node->name, Q_VERSION_STATUS_KEY);
-
-    if (format != FORMAT_VERSION_IMPLICIT) {
-        return format;
-    }
-    if (release != NULL) {
-        int named = format_version_of(release);
-
-        return named != 0 ? MIN(named, format) : format;
-    }
-    bool has_sent_keys = keeper->status_source == 0 && cfs_status_online(daemon->status, node->id);
-    return has_sent_keys ? FORMAT_VERSION_UNNAMED : format;
-}
 
 static ClusterVersion *
 read_cluster(const CfsVersionKeeper *keeper)
@@ -49,7 +28,8 @@ read_cluster(const CfsVersionKeeper *keeper)
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
 
-        cluster_version_add(cluster, node->name, member_format(keeper, node));
+        cluster_version_add(cluster, node->name,
+                            replica_member_format(cfs_host_replica(daemon->host), node->id));
     }
     return cluster;
 }

@@ -8,7 +8,6 @@
 #define NODE_CONFIG_ONBOOT_DELAY_MAX_S 300
 #define NODE_CONFIG_DOMAIN "failure-domain"
 #define NODE_CONFIG_DOMAIN_RULE "up to 63 letters, digits and - _ ., a letter or digit first"
-#define NODE_CONFIG_DOMAIN_SINCE 5 /* the cluster version */
 
 bool node_config_domain_is_valid(const char *name);
 char *node_config_domain(const char *text); /* (transfer full): NULL if not set, or invalid */

@@ -155,7 +155,7 @@ check(gpointer data)
     g_autoptr(GPtrArray) conditions = node_conditions_new();
 
     keeper->timer_source = 0;
-    guest_ports_survey(keeper->is_connected ? keeper->cfs : NULL, &survey);
+    guest_ports_survey(&survey);
     if (survey.is_partial || survey.has_rates || keeper->monitor == NULL) {
         check_in(keeper, survey.is_partial ? 2 * DELAY_MS : POLL_MS);
     }

@@ -5,9 +5,7 @@
 #include "guest/config/host.h"
 #include "guest/device/port_filter.h"
 #include "guest/device/ports_priv.h"
-#include "guest/operation/operation.h"
 #include "guest/qemu/frozen.h"
-#include "guest/qemu/process.h"
 
 static uint32_t
 vmid_of(const char *tap)
@@ -18,7 +16,7 @@ vmid_of(const char *tap)
     return vmid;
 }
 
-/* By guest_ports_set_up(), for a suspended VM (S53). The LRM of release 0.4.0 sets no mark. */
+/* By guest_ports_set_up(), for a suspended VM (S53). */
 static bool
 is_held_down(const char *tap)
 {
@@ -26,54 +24,6 @@ is_held_down(const char *tap)
 
     return (netdev_link_get(tap, &link) && link.is_held) || guest_is_frozen(vmid_of(tap));
 }
-
-/* ------------------------------------------------------------------ ports without a record */
-
-static bool
-is_on_other_bridge(const GuestPort *port)
-{
-    g_autofree char *master = guest_port_master(port->ifname);
-    g_autofree char *of_vlan = g_strdup_printf("%sv%d", port->bridge, port->tag);
-
-    return master != NULL && strcmp(master, port->bridge) != 0 && strcmp(master, of_vlan) != 0
-           && fw_device_parse(master, NULL, NULL) != FW_DEVICE_BRIDGE;
-}
-
-/* Returns: false if it has to be retried */
-static bool
-adopt(CfsClient *cfs, const char *tap)
-{
-    uint32_t vmid = 0;
-    int index = 0;
-
-    fw_device_parse(tap, &vmid, &index);
-    g_autoptr(QFileLock) lock = guest_port_try_lock(tap);
-    g_autoptr(GuestPortRecord) record = guest_port_record_read(tap);
-    if (lock == NULL || record != NULL) {
-        return false;
-    }
-    if (!guest_running(vmid)) {
-        return true;
-    }
-    /* A task of the older version does not know the port's lock. */
-    g_autoptr(Operation) operation = operation_try(vmid);
-    if (operation == NULL) {
-        return false;
-    }
-    GuestPort *port = guest_port_read(cfs, vmid, index);
-    /* An edit of the file by hand applies at the next start. firewall/daemon/adopt.h inserts the
-     * filter of an attached port. */
-    if (port != NULL && port->mac != NULL && !is_on_other_bridge(port)) {
-        g_autofree char *master = netdev_link_master(tap);
-
-        port->firewall = guest_filter_exists(tap) || (port->firewall && master == NULL);
-        guest_port_record_write(port);
-    }
-    guest_port_free(port);
-    return true;
-}
-
-/* ------------------------------------------------------------------ the survey */
 
 static void
 broken_free(gpointer data)
@@ -85,14 +35,10 @@ broken_free(gpointer data)
 }
 
 static void
-read_port(CfsClient *cfs, const char *tap, GuestPortSurvey *survey)
+read_port(const char *tap, GuestPortSurvey *survey)
 {
     g_autoptr(GuestPortRecord) record = guest_port_record_read(tap);
 
-    if (record == NULL && cfs != NULL) {
-        survey->is_partial |= !adopt(cfs, tap);
-        record = guest_port_record_read(tap);
-    }
     if (record != NULL && record->port != NULL) {
         GuestBrokenPort *broken = g_new0(GuestBrokenPort, 1);
 
@@ -105,14 +51,14 @@ read_port(CfsClient *cfs, const char *tap, GuestPortSurvey *survey)
 /* The records are read before the devices. A task writes the record last, so guest_port_claim()
  * notices one that has worked in between. */
 void
-guest_ports_survey(CfsClient *cfs, GuestPortSurvey *survey)
+guest_ports_survey(GuestPortSurvey *survey)
 {
     g_autoptr(GPtrArray) names = q_dir_names("/sys/class/net", "tap*");
 
     *survey = (GuestPortSurvey){ g_ptr_array_new_with_free_func(broken_free) };
     for (guint i = 0; i < names->len; i++) {
         if (fw_device_parse(names->pdata[i], NULL, NULL) == FW_DEVICE_TAP) {
-            read_port(cfs, names->pdata[i], survey);
+            read_port(names->pdata[i], survey);
         }
     }
     g_autoptr(NetdevSnapshot) snapshot =
@@ -156,7 +102,7 @@ guest_ports_conditions(void)
     GPtrArray *conditions = node_conditions_new();
     g_auto(GuestPortSurvey) survey = { 0 };
 
-    guest_ports_survey(NULL, &survey);
+    guest_ports_survey(&survey);
     for (guint i = 0; survey.broken != NULL && i < survey.broken->len; i++) {
         const GuestBrokenPort *broken = survey.broken->pdata[i];
         const GuestPort *port = broken->record->port;

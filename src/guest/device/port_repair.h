@@ -17,13 +17,9 @@ typedef struct {
     bool is_partial;   /* a port could not be checked yet */
 } GuestPortSurvey;
 
-/**
- * guest_ports_survey:
- * @cfs: (nullable): to write the records of VMs that an older version has started
- *
- * Ports that a task is changing may be among the broken ones: see guest_port_claim().
- */
-void guest_ports_survey(CfsClient *cfs, GuestPortSurvey *survey);
+/** guest_ports_survey: ports that a task is changing may be among the broken ones: see
+ *  guest_port_claim(). */
+void guest_ports_survey(GuestPortSurvey *survey);
 void guest_port_survey_clear(GuestPortSurvey *survey);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestPortSurvey, guest_port_survey_clear)
 

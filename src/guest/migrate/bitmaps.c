@@ -1,5 +1,4 @@
 #include <string.h>
-#include "cfs/client/cluster_version.h"
 #include "guest/core/volumes.h"
 #include "guest/migrate/patience.h"
 #include "guest/migrate/source_priv.h"
@@ -42,8 +41,7 @@ migrate_bitmaps_plan(Source *source)
 {
     const GuestCall *call = &source->job->call;
 
-    if (source->job->send_bitmaps != NULL && tracking_is_wanted(call->vmid)
-        && cluster_version_at_least(call->cfs, 5)) {
+    if (source->job->send_bitmaps != NULL && tracking_is_wanted(call->vmid)) {
         source->bitmaps = g_ptr_array_new_with_free_func((GDestroyNotify)handover_bitmap_free);
     }
 }

@@ -279,7 +279,7 @@ is_pause(gconstpointer data, gconstpointer unused)
 bool
 operation_has_paused(uint32_t vmid)
 {
-    return any_effect(vmid, is_pause, NULL) || legacy_has_paused(vmid);
+    return any_effect(vmid, is_pause, NULL);
 }
 
 static gboolean
@@ -316,7 +316,7 @@ find_worker(uint32_t vmid, OperationKind kind, bool only_alive)
             return (pid_t)journal->header->number;
         }
     }
-    return kind == OPERATION_BACKUP ? legacy_backup_worker(vmid) : 0;
+    return 0;
 }
 
 bool

@@ -65,5 +65,3 @@ bool undo_stored(const GuestCall *call, const char *owner, bool deletes, GError 
 
 void legacy_adopt(const GuestCall *call); /* under the lock of the configuration */
 GArray *legacy_vmids(void);               /* (transfer full) (element-type uint32_t) */
-bool legacy_has_paused(uint32_t vmid);
-pid_t legacy_backup_worker(uint32_t vmid);

@@ -1,7 +1,6 @@
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "cfs/client/cluster_version.h"
 #include "guest/config/cluster_shutdown.h"
 #include "guest/config/host.h"
 #include "guest/config/import_hold.h"
@@ -200,17 +199,14 @@ is_managed(const GuestCall *call)
     return guest_ha_read(call->cfs, call->vmid, &ha, NULL) && ha.managed;
 }
 
-/* A node of 0.4.0 could not take over a VM whose memory is padded. */
 static GuestPadding
-padding_of(const GuestCall *call, const GuestSection *section, const GuestBuild *build)
+padding_of(const GuestSection *section, const GuestBuild *build)
 {
     if (build->machine != NULL) {
         return build->is_padded ? GUEST_PADDING_KEPT : GUEST_PADDING_NONE;
     }
-    return !(build->host.kvm && guest_get_bool(section, "kvm", true))
-                   && cluster_version_at_least(call->cfs, 5)
-               ? GUEST_PADDING_IF_NEEDED
-               : GUEST_PADDING_NONE;
+    return build->host.kvm && guest_get_bool(section, "kvm", true) ? GUEST_PADDING_NONE
+                                                                   : GUEST_PADDING_IF_NEEDED;
 }
 
 bool
@@ -249,7 +245,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     build->host.pci = build->pci;
     build->host.machine = build->machine;
     build->host.nets_mtu = build->nets_mtu;
-    build->host.padding = padding_of(call, section, build);
+    build->host.padding = padding_of(section, build);
     build->host.guarded = guest_is_guarded(call) || is_managed(call);
     build->host.volumes = build->volumes;
     build->host.bridge_mtu = build->mtus;

@@ -174,7 +174,7 @@ on_readable(gint fd, GIOCondition condition, gpointer data)
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return G_SOURCE_CONTINUE;
     }
-    if (got >= WATCHDOG_ANSWER_MIN_BYTES && answer.magic == WATCHDOG_MAGIC
+    if (got == (ssize_t)sizeof answer && answer.magic == WATCHDOG_MAGIC
         && client->asked.verb != 0) {
         take_answer(client, &answer);
         client->news(client->data);
@@ -381,7 +381,7 @@ watchdog_client_test(const char *socket_path, GError **error)
     bool answered = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) == 0
                     && connect(fd, (struct sockaddr *)&address, sizeof address) == 0
                     && send(fd, &request, sizeof request, MSG_NOSIGNAL) == sizeof request
-                    && recv(fd, &answer, sizeof answer, 0) >= WATCHDOG_ANSWER_MIN_BYTES;
+                    && recv(fd, &answer, sizeof answer, 0) == (ssize_t)sizeof answer;
     int saved = errno;
     if (fd >= 0) {
         close(fd);

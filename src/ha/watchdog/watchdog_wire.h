@@ -38,7 +38,5 @@ typedef struct {
     uint32_t timeout_ms;     /* H, as read back from the device; 0: it is closed */
     uint32_t granularity_ms; /* g; while the device is closed, the expected one */
     int64_t deadline_ms;     /* the earliest kept, on BOOTTIME; 0: none */
-    int64_t feed_check_ms;   /* f. Earlier releases neither send nor read it */
+    int64_t feed_check_ms;   /* f */
 } WatchdogAnswer;
-
-#define WATCHDOG_ANSWER_MIN_BYTES ((ssize_t)offsetof(WatchdogAnswer, feed_check_ms))

@@ -208,12 +208,6 @@ ha_mirror_awaits(const HaMirror *mirror, const char *node)
     return false;
 }
 
-int
-ha_mirror_cluster_version(const HaMirror *mirror)
-{
-    return mirror->cluster_version;
-}
-
 uint64_t
 ha_mirror_lineage(const HaMirror *mirror)
 {

@@ -75,7 +75,6 @@ bool ha_mirror_online(const HaMirror *mirror, const char *node);
 bool ha_mirror_quorate(const HaMirror *mirror);
 bool ha_mirror_grace(const HaMirror *mirror);                    /* S59 */
 bool ha_mirror_awaits(const HaMirror *mirror, const char *node); /* since an outage */
-int ha_mirror_cluster_version(const HaMirror *mirror);
 uint64_t ha_mirror_lineage(const HaMirror *mirror);
 bool ha_mirror_witness(const HaMirror *mirror);                    /* one is in force */
 int ha_mirror_commit_ms(const HaMirror *mirror, const char *node); /* 0: less than a second */

@@ -57,7 +57,6 @@ struct HaMirror {
     JsonObject *slow_disks; /* NULL: none */
     bool grace;
     JsonArray *awaited; /* the nodes that are missing since an outage; NULL: none */
-    int cluster_version;
     uint64_t lineage;
     uint64_t epoch;
     guint look_source, retry_source;

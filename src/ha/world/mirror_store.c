@@ -177,7 +177,6 @@ take_records(HaMirror *mirror, JsonObject *ok)
     JsonObject *boots = ok != NULL ? q_json_object(ok, "boots") : NULL;
     g_clear_pointer(&mirror->boots, json_object_unref);
     mirror->boots = boots != NULL ? json_object_ref(boots) : json_object_new();
-    mirror->cluster_version = ok != NULL ? (int)q_json_int(ok, "level", 0) : 0;
     mirror->lineage = ok != NULL ? (uint64_t)q_json_int(ok, "lineage", 0) : 0;
     note_change(mirror, HA_MIRROR_RECORDS);
 }
@@ -250,8 +249,7 @@ take_slow_disks(HaMirror *mirror, JsonObject *ok)
 static void
 take_grace(HaMirror *mirror, JsonObject *ok)
 {
-    /* An earlier cfsd has only "grace", which covers all nodes. */
-    bool grace = ok != NULL && q_json_bool(ok, "recent_outage", q_json_bool(ok, "grace", false));
+    bool grace = ok != NULL && q_json_bool(ok, "recent_outage", false);
     JsonObject *wait = ok != NULL ? q_json_object(ok, "grace_wait") : NULL;
     JsonArray *awaited = wait != NULL ? q_json_array(wait, "nodes") : NULL;
     bool is_same = awaited == NULL || mirror->awaited == NULL

@@ -875,7 +875,6 @@ world_complete(WorldSeed seed, const HaMirror *mirror, const char *node, const c
     world->quorate = ha_mirror_quorate(mirror);
     world->witness = ha_mirror_witness(mirror);
     world->grace = ha_mirror_grace(mirror);
-    world->cluster_version = ha_mirror_cluster_version(mirror);
     world->lineage = ha_mirror_lineage(mirror);
     add_nodes(world, mirror, node);
     add_status(world, mirror);

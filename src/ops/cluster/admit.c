@@ -79,21 +79,6 @@ check_release(CfsClient *cfs, const ClusterAdmit *args, GError **error)
            && format_version_check_node(cluster->version, args->node, format, error);
 }
 
-static bool
-check_no_old_member_is_offline(CfsClient *cfs, const ClusterAdmit *args, GError **error)
-{
-    g_autofree char *old = NULL;
-
-    if (!cluster_find_offline_old_member(cfs, args->node, &old, error))
-        return false;
-    return old == NULL || args->force || args->replace
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "node '%s' is offline and may run release 0.4.0, which cannot rejoin "
-                          "after it has missed a join. Start that node first, or remove it "
-                          "with 'pvecm delnode %s'",
-                          old, old);
-}
-
 /* UDP both ways on each link, from the member's own address, in full-size packets. */
 static bool
 check_reachable(Ops *ops, const ClusterAdmit *args, const CorosyncLink *links, GError **error)
@@ -350,8 +335,7 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
 
     if (cfs != NULL && check_token(cfs, args, error) && check_joiner(args, error)
         && check_release(cfs, args, error) && cluster_parse_links(args->link, links, error) >= 0
-        && wait_settled(error) && check_no_old_member_is_offline(cfs, args, error)
-        && local_edit_check_join(cfs, error))
+        && wait_settled(error) && local_edit_check_join(cfs, error))
         add_in_turn(ops, &adding, &fresh, error);
     /* A Corosync that only some members know keeps them from forming a ring, and so from loading
      * the file that would end that. Their leases would expire. */

@@ -5,7 +5,6 @@
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "base/section_config.h"
-#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
@@ -114,29 +113,6 @@ cluster_has_online_majority(CfsClient *cfs, const CorosyncConf *conf, const char
             lead += (g_hash_table_contains(online, node->name) ? 1 : -1) * (int64_t)node->votes;
     }
     return lead > 0;
-}
-
-bool
-cluster_find_offline_old_member(CfsClient *cfs, const char *except, char **name, GError **error)
-{
-    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, error);
-    g_autoptr(CorosyncConf) conf = cluster != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
-    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
-
-    *name = NULL;
-    if (conf == NULL)
-        return false;
-    if (cluster->version > FORMAT_VERSION_IMPLICIT)
-        return true;
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    for (guint i = 0; i < nodes->len && *name == NULL; i++) {
-        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
-
-        if (node->votes > 0 && strcmp(node->name, except) != 0
-            && !g_hash_table_contains(online, node->name))
-            *name = g_strdup(node->name);
-    }
-    return true;
 }
 
 bool
@@ -353,28 +329,6 @@ cluster_check_last_member(CfsClient *cfs, bool force, GError **error)
                           "storage definitions and jobs; confirm with 'pvecm leave --force 1'");
 }
 
-/* The last check, so that the advice to use --force overrides no other. */
-static bool
-check_no_old_member_is_offline(Ops *ops, CfsClient *cfs, const char *node, bool force,
-                               GError **error)
-{
-    g_autofree char *old = NULL;
-
-    if (!cluster_find_offline_old_member(cfs, node, &old, error))
-        return false;
-    if (old != NULL && force)
-        ops_warn(ops,
-                 "node '%s' is offline and may run release 0.4.0. If it returns and gets no "
-                 "quorum, copy " COROSYNC_CONF_FILE " to it, and restart its Corosync",
-                 old);
-    return old == NULL || force
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "node '%s' is offline and may run release 0.4.0, which cannot rejoin "
-                          "after it has missed the removal of a node. Start that node first. If "
-                          "it is lost too, add '--force 1'",
-                          old);
-}
-
 bool
 cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *node,
                       const ClusterDelete *args, GError **error)
@@ -405,8 +359,7 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
                            "without node '%s' the cluster would have no quorum: start or delete "
                            "any offline nodes first",
                            node->name);
-    if ((!is_last && !local_edit_check_removal(conf, ops->node, error))
-        || !check_no_old_member_is_offline(ops, cfs, node->name, args->force, error))
+    if ((!is_last && !local_edit_check_removal(conf, ops->node, error)))
         return false;
     if (guests)
         ops_warn(ops, "the configurations of its VMs stay in " Q_PVE_DIR "/nodes/%s", node->name);

@@ -17,17 +17,6 @@ bool cluster_check_no_local_vms(GError **error);
  *  @without: (nullable): a node that does not count at all */
 bool cluster_has_online_majority(CfsClient *cfs, const CorosyncConf *conf, const char *without);
 
-/**
- * cluster_find_offline_old_member:
- * @except: the node that joins or leaves
- * @name: (out) (transfer full) (nullable): an offline voter that may run release 0.4.0
- *
- * Such a member may never get the new corosync.conf if it misses a change of the members. It then
- * stays out, and disturbs the ring of the others.
- */
-bool cluster_find_offline_old_member(CfsClient *cfs, const char *except, char **name,
-                                     GError **error);
-
 /** cluster_check_last_member: whether the cluster's configuration may be discarded.
  *  Errors: Q_ERROR_BUSY */
 bool cluster_check_last_member(CfsClient *cfs, bool force, GError **error);

@@ -211,7 +211,7 @@ trust(Join *join, GError **error)
     return true;
 }
 
-/* A member of an older release does not refuse this node. Only members since 0.4.0 take tokens. */
+/* A member of an older release does not refuse this node. */
 static bool
 check_releases(Join *join, GError **error)
 {
@@ -229,9 +229,9 @@ check_releases(Join *join, GError **error)
         /* Of a node that has just come online, the release may not be known yet. */
         const char *unnamed = q_json_bool(row, "local", false) ? "0.1.0" : "";
         int format = format_version_of(q_json_string(row, "quorate-version", unnamed));
-        if (format != 0 && format < FORMAT_VERSION - 1)
-            return format_version_check_node(FORMAT_VERSION_IMPLICIT,
-                                             q_json_string(row, "name", ""), format, error);
+        if (format != 0 && format < FORMAT_VERSION_OLDEST)
+            return format_version_check_node(FORMAT_VERSION_OLDEST, q_json_string(row, "name", ""),
+                                             format, error);
     }
     return answer != NULL;
 }

@@ -1,6 +1,5 @@
 #include "ops/network/isolation.h"
 #include <string.h>
-#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
@@ -89,14 +88,12 @@ network_announce_outage(Ops *ops, int timeout_s)
     return planned_outage_announce(outage_s(ops, timeout_s));
 }
 
-/* The lease of each online node with HA VMs includes @extra_s.
- * An LRM before cluster version 5 ignores the announcement. */
+/* The lease of each online node with HA VMs includes @extra_s. */
 static bool
 check_raised(Ops *ops, CfsClient *cfs, int extra_s, GError **error)
 {
     g_autoptr(HaTimes) times = ha_times_read(cfs, error);
     g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
-    bool all_follow = cluster_version_at_least(cfs, 5);
 
     if (times == NULL) {
         g_prefix_error(error, "cannot read the HA tolerance: ");
@@ -109,8 +106,7 @@ check_raised(Ops *ops, CfsClient *cfs, int extra_s, GError **error)
     for (guint i = 0; i < times->nodes->len; i++) {
         const HaNodeTimes *node = times->nodes->pdata[i];
 
-        if ((strcmp(node->node, ops->node) == 0 || all_follow)
-            && g_hash_table_contains(online, node->node)
+        if (g_hash_table_contains(online, node->node)
             && node->in_force.local_end_ms - times->configured.local_end_ms < extra_s * 1000L
             && has_ha_vms(cfs, node->node)) {
             return q_set_error(

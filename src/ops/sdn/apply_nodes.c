@@ -100,10 +100,7 @@ check_node(Ops *ops, SdnStore *store, ApplyNode *node, GPtrArray *objections)
         take_result(ops, store, node, json_node_get_object(result), objections);
         return;
     }
-    const char *why = error == NULL || q_error_http_status(error) == 501
-                          ? "its version of Quorate has no SDN: upgrade it, or leave it out of the "
-                            "zones' nodes"
-                          : error->message;
+    const char *why = error != NULL ? error->message : "invalid response";
     check_published_names(store, node->name, objections);
     if (cfs_node_is_away(store->cfs, node->name, MEMBERS_MS)) {
         ops_warn(ops, "node '%s' is offline: it follows when it returns", node->name);

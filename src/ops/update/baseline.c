@@ -1,7 +1,6 @@
 #include "ops/update/baseline.h"
 #include <string.h>
 #include "base/node_condition.h"
-#include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
 #include "guest/device/resources.h"
 #include "ops/ha/files.h"
@@ -10,7 +9,7 @@
 #include "storage/state.h"
 #include "sys/wait.h"
 
-enum { HOST_CHECKS_VERSION = 5, HOST_CHECKS_WAIT_MS = 25000, POLL_MS = 500 };
+enum { HOST_CHECKS_WAIT_MS = 25000, POLL_MS = 500 };
 
 static bool
 has_all_host_checks(CfsClient *cfs)
@@ -35,8 +34,7 @@ wait_for_host_checks(Ops *ops)
     CfsClient *cfs = ops_cfs(ops, NULL);
     QWait wait = q_wait_begin(HOST_CHECKS_WAIT_MS, POLL_MS);
 
-    while (cfs != NULL && cluster_version_at_least(cfs, HOST_CHECKS_VERSION)
-           && !has_all_host_checks(cfs) && q_wait_pause(&wait, NULL)) {
+    while (cfs != NULL && !has_all_host_checks(cfs) && q_wait_pause(&wait, NULL)) {
     }
 }
 

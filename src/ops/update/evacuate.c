@@ -1,6 +1,5 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
-#include "cfs/client/cluster_version.h"
 #include "guest/qemu/process.h"
 #include "ha/core/model/env.h"
 #include "ops/cluster/tree.h"
@@ -499,9 +498,8 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
         return status != NULL;
     }
     report(evacuation, "starting VM %s on %s", vmid, node);
-    JsonObject *parameters =
-        cluster_version_at_least(ops->cfs, 5) ? q_json_with_int("automatic", 1) : NULL;
-    return update_post(ops, node, parameters, error, "/nodes/%s/qemu/%s/status/start", node, vmid)
+    return update_post(ops, node, q_json_with_int("automatic", 1), error,
+                       "/nodes/%s/qemu/%s/status/start", node, vmid)
            || q_prefix_error(error, "cannot start VM %s: ", vmid);
 }
 

@@ -50,7 +50,7 @@ installed_version(bool *is_complete)
     return blank != NULL && !g_str_has_prefix(line, "config-files ") ? g_strdup(blank + 1) : NULL;
 }
 
-/* Returns: (transfer full): "0.4.0" for "0.4.2+local1", as --upgrade-from names releases */
+/* Returns: (transfer full): "0.5.0" for "0.5.2+local1", as --upgrade-from names releases */
 static char *
 release_of(const char *version)
 {

@@ -47,7 +47,7 @@ begin_request_parse(JsonObject *json, BeginRequest *request, GError **error)
         .position = q_json_string(json, "position", NULL),
         .session = q_json_string(json, "session", NULL),
         .sign = q_json_string(json, "sign", NULL),
-        .repair = q_json_string(json, "keep-for-repair", NULL),
+        .repair = q_json_string(json, "keep-for-repair", ""),
         .may_need_run = q_json_bool(json, "may-need-run", false),
         .last_sent = q_json_string(json, "last-sent", ""),
         .last_received = q_json_string(json, "last-received", ""),

@@ -31,7 +31,7 @@ typedef struct {
     const char *position; /* (nullable): of the source's disks */
     const char *session;  /* of RECEIVE_SESSION, else NULL */
     const char *sign;     /* (nullable): what the source has written beside its disks */
-    const char *repair;   /* to keep a copy for; "": none; NULL: the source runs release 0.4.0 */
+    const char *repair;   /* to keep a copy for; "": none */
     bool may_need_run;    /* the target may ask for an ordinary run before the session */
     /* The generations that the source's disks are known to include; "": unknown. */
     const char *last_sent, *last_received, *received_from;

@@ -172,7 +172,7 @@ parse_stored(const char *text)
     record->damaged = parse_volumes(object, "damaged");
     record->source_damaged = parse_volumes(object, "source-damaged");
     record->is_lost = is_damaged || q_json_bool(object, "lost", false);
-    /* Release 0.4.0 drops the members below, which can only make a repair more careful. */
+    /* A record of 0.4.0 lacks the members below, which can only make a repair more careful. */
     record->disputed = verification_needs_repair(record) && q_json_bool(object, "disputed", true);
     record->replica_unreadable = q_json_bool(object, "replica-unreadable", false);
     record->waits = g_strdup(q_json_string(object, "waits", NULL));

@@ -1,7 +1,6 @@
 #include "replication/replica/inspect.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/client/cluster_version.h"
 #include "guest/config/branches.h"
 #include "guest/operation/operation.h"
 #include "guest/config/sync.h"
@@ -294,7 +293,7 @@ commit_replaced(OwnCopy *own)
 {
     uint32_t vmid = own->file->vmid;
 
-    if (own->history->replaced == own->disks.replaced || !cluster_version_at_least(own->cfs, 5)) {
+    if (own->history->replaced == own->disks.replaced) {
         return true;
     }
     g_autoptr(DataHistory) history = guest_branches_update(own->cfs, vmid, set_replaced, own, NULL)

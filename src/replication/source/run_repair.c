@@ -1,5 +1,4 @@
 #include "base/ranges.h"
-#include "cfs/client/cluster_version.h"
 #include "replication/source/run_priv.h"
 #include "replication/state/report.h"
 #include "replication/state/verify_record.h"
@@ -9,7 +8,6 @@
  * they change the record's differences. */
 
 enum { PIECE_BYTES = 2 * 1024 * 1024 };
-enum { KEEP_VERSION = 5 }; /* the cluster version from which every target knows "keep-for-repair" */
 
 /* ------------------------------------------------------------------ whether it repairs */
 
@@ -30,9 +28,7 @@ run_repair_offer(Run *run, JsonObject *request, GError **error)
     RepairStep step = verification_repair_step(run->verification);
     /* The snapshots of a damaged source cannot be sent again in full. */
     bool can_resend = step != REPAIR_NONE || !verification_source_is_damaged(run->verification);
-    bool can_keep =
-        step != REPAIR_KEEP_FIRST || cluster_version_at_least(run->run->cfs, KEEP_VERSION);
-    run->repairs = may_repair(run) && step != REPAIR_WAIT && can_resend && can_keep;
+    run->repairs = may_repair(run) && step != REPAIR_WAIT && can_resend;
     g_autofree char *name = run->repairs && step == REPAIR_KEEP_FIRST
                                 ? verification_repair_name(run->verification, run->job->id)
                                 : g_strdup("");
@@ -89,9 +85,7 @@ run_repair_agree(Run *run, GError **error)
                  kept);
     }
     RepairStep step = may_repair(run) ? verification_repair_step(run->verification) : REPAIR_NONE;
-    if (step == REPAIR_KEEP_FIRST && !run->repairs) {
-        why = "a copy of it can be kept only when all nodes are upgraded";
-    } else if (step == REPAIR_WAIT) {
+    if (step == REPAIR_WAIT) {
         why = verification_source_is_damaged(run->verification)
                   ? "the source has unreadable blocks"
                   : "it has unreadable blocks too, so no copy of it can be kept";
@@ -174,10 +168,7 @@ run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationIma
     }
     run_sayf(run, "repairing the replica of '%s'", damage->volid);
     image = image != NULL ? image : replication_capture_open(capture, n, false, &method, error);
-    /* A target of release 0.4.0 fails a comparison at a block that it cannot read. */
-    if (image != NULL && damage->ranges->len >= VERIFICATION_RANGES_MAX
-        && (!run->verification->replica_unreadable
-            || cluster_version_at_least(run->run->cfs, KEEP_VERSION))) {
+    if (image != NULL && damage->ranges->len >= VERIFICATION_RANGES_MAX) {
         return send_differences(run, n, image, damage->ranges, error);
     }
     for (guint i = 0; image != NULL && i < damage->ranges->len; i++) {

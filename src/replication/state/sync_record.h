@@ -7,7 +7,6 @@
 /* The status key by which a node reports that it can take part in synchronous replication. */
 #define SYNC_SUPPORT_KEY "replication-sync"
 #define SYNC_SUPPORT_LEVEL "2"
-#define SYNC_TWINS_KEY "replication-twins" /* always "1"; release 0.4.0 reads it */
 
 /** sync_wait_for_boot: waits a little for the quorate-schedd of a node that has just come online.
  */

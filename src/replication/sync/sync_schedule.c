@@ -180,8 +180,7 @@ sync_schedule_orphans(CfsClient *cfs, GPtrArray *jobs)
             start_session(id);
         }
     }
-    if (g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0
-        && cfs_status_set(cfs, SYNC_TWINS_KEY, "1", NULL)) {
+    if (g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0) {
         cfs_status_set(cfs, SYNC_SUPPORT_KEY, SYNC_SUPPORT_LEVEL, NULL);
     }
 }

@@ -113,7 +113,6 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     JsonArray *rows = json_array_new();
 
     json_object_set_int_member(answer, "seq", seq);
-    json_object_set_boolean_member(answer, "positions", TRUE); /* release 0.4.0 reads it */
     if (generation != NULL) {
         json_object_set_string_member(answer, "generation", generation);
     }
@@ -300,12 +299,10 @@ begin(Receiver *receiver, bool *continues, GError **error)
 
         return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
     }
-    g_autoptr(JsonObject) repair = receive_work_long(receiver, receive_set_aside, error)
-                                       ? receive_keep_for_repair(receiver, error)
-                                       : NULL;
-    if (repair == NULL) {
+    if (!receive_work_long(receiver, receive_set_aside, error)) {
         return false;
     }
+    g_autoptr(JsonObject) repair = receive_keep_for_repair(receiver);
     receive_choose_twins(receiver);
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
     for (guint i = 0; i < receiver->volumes->len; i++) {

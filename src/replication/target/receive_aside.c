@@ -1,5 +1,4 @@
 #include <string.h>
-#include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
 #include "replication/replica/damaged.h"
 #include "replication/replica/diverged.h"
@@ -28,7 +27,7 @@
  * so that a power cut neither splits the VM's disks over two sets nor causes a full transfer.
  */
 
-enum { SIGN_MAX = 64, HIDDEN_SNAPSHOTS_VERSION = 5 };
+enum { SIGN_MAX = 64 };
 
 /* How the new replica of a volume begins. */
 typedef enum {
@@ -179,15 +178,6 @@ resume_unfinished(Receiver *receiver, GError **error)
 
 /* ------------------------------------------------------------------ the plan */
 
-/* Earlier releases know neither the hidden snapshots of ZFS forks, nor how to free their origin. */
-static bool
-can_fork(const Receiver *receiver, const char *volid)
-{
-    return storage_can_fork(receiver->set, volid)
-           && (!storage_streams(receiver->set, volid, NULL)
-               || cluster_version_at_least(receiver->cfs, HIDDEN_SNAPSHOTS_VERSION));
-}
-
 /* Sets the aside_base of a volume that comes as snapshots. Only a fork can keep a twin. */
 static bool
 find_base(const Receiver *receiver, const Plan *plan, bool forks, GError **error)
@@ -211,7 +201,7 @@ choose_start(const Receiver *receiver, Plan *plan, GError **error)
 {
     Volume *volume = plan->volume;
     g_autoptr(StorageVolume) found = storage_volume_stat(receiver->set, plan->from, error);
-    bool forks = can_fork(receiver, volume->volid);
+    bool forks = storage_can_fork(receiver->set, volume->volid);
 
     if (found == NULL || (volume->offered != NULL && !find_base(receiver, plan, forks, error))) {
         return false;

@@ -106,8 +106,7 @@ receive_keep_foreign(const Receiver *receiver, Volume *volume)
     g_autoptr(GPtrArray) ours = has_choice ? list_snapshots(receiver, volume) : NULL;
     int base = ours != NULL ? chain_twin_base(twins, ours) : -1;
 
-    /* A source that counts no attempts does not know TWINS_NO_BASE either. */
-    if (ours == NULL || (base < 0 && volume->attempt < 0)) {
+    if (ours == NULL) {
         g_clear_pointer(&volume->spare_twins, g_ptr_array_unref);
     } else if (stream_would_harm(receiver, volume, ours)
                || stream_would_resend(receiver, volume, ours)) {
@@ -131,7 +130,7 @@ receive_has_foreign(const Receiver *receiver, const Volume *volume)
 bool
 receive_check_foreign(Receiver *receiver, const Volume *volume, GError **error)
 {
-    if (volume->mode != STORAGE_STAGE_REPLACES || volume->spare_twins == NULL || volume->attempt < 0
+    if (volume->mode != STORAGE_STAGE_REPLACES || volume->spare_twins == NULL
         || volume->attempt >= REPLICATION_LAST_ATTEMPT) {
         return true;
     }

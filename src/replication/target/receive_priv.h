@@ -39,7 +39,7 @@ typedef struct {
     GPtrArray *arrived;     /* (element-type utf8): the snapshots that this run has brought */
     FirstTransfer *first;   /* (nullable): the volume does not exist yet */
     StorageStageMode mode;  /* of its stage */
-    int attempt;            /* see REPLICATION_LAST_ATTEMPT; -1: the source repeats nothing */
+    int attempt;            /* see REPLICATION_LAST_ATTEMPT */
     int resends;
     /* Of a synchronous job. */
     GPtrArray *twins;   /* (nullable): the source's snapshots that a replica must have */

@@ -24,21 +24,6 @@ read_verification(const Receiver *receiver, GError **error)
     return verify_record_read(receiver->cfs, &to_here, error);
 }
 
-/* (transfer full) (nullable). A source of release 0.4.0 repairs without asking. */
-static char *
-find_repair(const Receiver *receiver, GError **error)
-{
-    const char *requested = receiver->begin.repair;
-
-    if (requested != NULL || receiver->is_migration) {
-        return requested != NULL && *requested != '\0' ? g_strdup(requested) : NULL;
-    }
-    g_autoptr(Verification) record = read_verification(receiver, error);
-    return record != NULL && verification_repair_step(record) == REPAIR_KEEP_FIRST
-               ? verification_repair_name(record, receiver->job)
-               : NULL;
-}
-
 /* (transfer full) (nullable) */
 static char *
 find_set(const char *repair, bool complete)
@@ -135,13 +120,9 @@ keep(Receiver *receiver, const char *repair, GPtrArray *volids, GError **error)
 static bool
 keep_once(Receiver *receiver, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *repair = find_repair(receiver, &cause);
-
-    if (repair == NULL) {
-        return cause == NULL || q_propagate_error(error, &cause);
-    }
+    const char *repair = receiver->begin.repair;
     g_autofree char *complete = find_set(repair, true), *interrupted = find_set(repair, false);
+
     if (interrupted != NULL
         && !diverged_discard(receiver->set, receiver->cfs, interrupted, error)) {
         return false;
@@ -152,25 +133,18 @@ keep_once(Receiver *receiver, GError **error)
 }
 
 JsonObject *
-receive_keep_for_repair(Receiver *receiver, GError **error)
+receive_keep_for_repair(Receiver *receiver)
 {
     const char *repair = receiver->begin.repair;
     g_autoptr(GError) cause = NULL;
 
-    if (g_strcmp0(repair, "") == 0 || receive_work_long(receiver, keep_once, &cause)) {
-        g_autofree char *kept = repair != NULL && *repair != '\0' ? find_set(repair, true) : NULL;
+    if (*repair == '\0' || receive_work_long(receiver, keep_once, &cause)) {
+        g_autofree char *kept = *repair != '\0' ? find_set(repair, true) : NULL;
 
         return kept != NULL ? q_json_with_string("kept", kept) : json_object_new();
     }
     g_autofree char *why = g_strdup_printf("node '%s' cannot keep a copy of it: %s",
                                            cfs_client_node(receiver->cfs), cause->message);
-    if (repair == NULL) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "the repair of the replica waits: %s; to overwrite it, upgrade node '%s' and "
-                    "run: pvesr repair %s --force 1",
-                    why, receiver->source, receiver->job);
-        return NULL;
-    }
     return q_json_with_string("waits", why);
 }
 

@@ -110,9 +110,8 @@ receive_twin_base(const Volume *volume, GPtrArray *ours)
 bool
 receive_can_begin_twins(const Receiver *receiver, const Volume *volume)
 {
-    /* A source that counts no attempts does not know TWINS_NO_BASE. */
     return (volume->twins != NULL || volume->spare_twins != NULL) && volume->offered != NULL
-           && volume->attempt >= 0 && !receiver->is_migration;
+           && !receiver->is_migration;
 }
 
 /* An incomplete replica that began from diverged data has twins, or gets them if it shares no

@@ -46,7 +46,7 @@ receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GE
     }
     volume->on_source = g_ptr_array_ref(volume->offered);
     volume->arrived = g_ptr_array_new_with_free_func(g_free);
-    volume->attempt = (int)q_json_int(row, "attempt", -1);
+    volume->attempt = (int)q_json_int(row, "attempt", 0);
     return true;
 }
 
@@ -84,17 +84,17 @@ has_room_for_second(const Receiver *receiver, const Volume *volume)
 
 /* What a failed migration has sent is removed. */
 static bool
-is_resumable(const Receiver *receiver, const Volume *volume)
+is_resumable(const Receiver *receiver)
 {
-    return volume->attempt >= 0 && !receiver->is_migration;
+    return !receiver->is_migration;
 }
 
 bool
 receive_weigh_offer(const Receiver *receiver, Volume *volume, bool there, GError **error)
 {
     if (!there) {
-        volume->first = first_transfer_new(receiver->set, volume->volid,
-                                           is_resumable(receiver, volume), &volume->had, error);
+        volume->first = first_transfer_new(receiver->set, volume->volid, is_resumable(receiver),
+                                           &volume->had, error);
         volume->is_written = true;
         return volume->first != NULL;
     }
@@ -134,7 +134,7 @@ receive_answer_unfinished(const Receiver *receiver)
     for (guint i = 0; i < receiver->volumes->len; i++) {
         const Volume *volume = receiver->volumes->pdata[i];
 
-        if (volume->first != NULL && is_resumable(receiver, volume)) {
+        if (volume->first != NULL && is_resumable(receiver)) {
             json_object_set_object_member(offers, volume->volid,
                                           first_transfer_offer(volume->first));
         }
@@ -309,7 +309,7 @@ recover(Receiver *receiver, int64_t took_ms, GError **cause, GError **error)
     const Arrival *arrival = receiver->arrival;
     Volume *volume = arrival->volume;
 
-    if (volume->attempt < 0 || (*cause)->code == Q_ERROR_FULL) {
+    if ((*cause)->code == Q_ERROR_FULL) {
         return q_propagate_error(error, cause);
     }
     receive_work_long(receiver, diagnose, NULL);

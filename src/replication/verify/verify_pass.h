@@ -37,7 +37,7 @@ enum { VERIFY_UNREADABLE = 0xff };
 void verify_drop_cache(const char *path);
 
 /** verify_metadata: has the target check its qcow2 images, without a lock on the VM's disks. Fails
- *  only for damage: a pass reports any other error, and release 0.4.0 refuses the request.
+ *  only for damage: a pass reports any other error.
  *  @limit_ms: for all images; 0: none */
 bool verify_metadata(const ReplicationRun *request, int limit_ms, GError **error);
 

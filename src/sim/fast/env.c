@@ -1,4 +1,3 @@
-#include "base/format_version.h"
 #include "sim/fast/fast_priv.h"
 #include <string.h>
 
@@ -135,7 +134,6 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
-    seen->cluster_version = FORMAT_VERSION;
     seen->grace = host->fast->now_ms < host->grace_ms;
     show_grace(host);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;

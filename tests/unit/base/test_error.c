@@ -89,15 +89,10 @@ test_reasons_between_nodes(void)
 static void
 test_reasons_of_other_releases(void)
 {
-    g_autoptr(JsonObject) old = q_json_with_string(
-        "message", "the new node's clock is 9.0 s behind this node's; synchronize it first");
     g_autoptr(JsonObject) later =
         q_json_parse_object("{\"reasons\": [7, \"new\", \"storage-fault\"]}", -1, NULL);
     g_autoptr(GError) error = NULL;
 
-    q_error_from_json(&error, old, "");
-    g_assert_true(q_error_has_reason(error, Q_REASON_CLOCK_SKEW));
-    g_clear_error(&error);
     q_error_from_json(&error, later, "");
     g_assert_true(q_error_has_reason(error, Q_REASON_STORAGE_FAULT));
 }

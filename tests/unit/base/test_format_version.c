@@ -26,12 +26,8 @@ test_nodes(void)
         int version, format;
         const char *refusal;
     } cases[] = {
-        { 4, 1, "runs release 0.2.0 or older, and running nodes may differ by only one" },
-        { 4, 4, "Upgrade it to 0.5.0" },
-        { 4, 5, NULL },
-        { 4, 6, "more than one release ahead" },
-        { 5, 3, "Upgrade it to the release of the other nodes" },
-        { 5, 4, "cannot take part in a cluster of version 5" },
+        { 5, 1, "runs release 0.4.0 or older, and running nodes may differ by only one" },
+        { 5, 4, "Upgrade it to 0.5.0" },
         { 5, 5, NULL },
         { 5, 6, NULL },
         { 5, 7, "more than one release ahead" },
@@ -67,8 +63,8 @@ test_mixed_cluster(void)
     g_assert_false(cluster_version_check(cluster, 6, "x", &error));
     g_assert_cmpstr(error->message, ==,
                     "x needs cluster version 6, and the cluster has version 5. First upgrade old "
-                    "(release 0.5.0), older (release 0.4.0), off (offline). Start an offline node, "
-                    "or remove it with 'pvecm delnode'");
+                    "(release 0.5.0), older (release 0.4.0 or older), off (offline). Start an "
+                    "offline node, or remove it with 'pvecm delnode'");
     g_autoptr(GPtrArray) refusals = cluster_version_refusals(cluster);
     g_assert_cmpuint(refusals->len, ==, 1);
     g_assert_true(g_str_has_prefix(refusals->pdata[0], "node 'older' "));

@@ -45,7 +45,6 @@ test_files(void)
         { "pve/mapping/pci.cfg", "a\n\tmap id=1:2,iommugroup=3\n", "pci-mapping", "pci-mapping" },
         { "systemd/system/quorate-lrmd.service.d/a.conf", "[Service]\nLimitNOFILE=9\n", "drop-in", "drop-in" },
         { "pve/corosync.conf", "node {\nnodeid: 1\n}\n", "", "" },
-        { "pve/corosync.conf", "node {\nnodeid: 1\n}\nnode {\nnodeid: 2\n}\n", "one-release", "one-release" },
         { "pve/domains.cfg", "openid: a\n", "", "" },
         { "vzdump.conf", "#script: a\n", "", "" },
         { "vzdump.conf", "script: /a\n", "backup-script", "backup-script" },

@@ -394,7 +394,6 @@ add_status(HaRound *round)
 {
     HaChange *change = ha_commit_add(round->commit, HA_CHANGE_STATUS, NULL);
 
-    round->status->avoids_table = round->world->cluster_version < 5;
     change->text = round->crm->predicts ? NULL : ha_status_text(round->status);
     change->version = round->world->status_version;
 }

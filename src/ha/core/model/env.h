@@ -258,7 +258,6 @@ typedef struct {
     bool quorate;       /* this node is in an open epoch (S1) */
     bool witness;       /* there is one: half of the votes may go on too (S3) */
     bool grace;         /* less than L has passed since a time without a majority (S59) */
-    int cluster_version;     /* base/format_version.h; it may lag behind, but never leads */
     uint64_t lineage;   /* changes with a forced recovery (S5) */
     char *boot;         /* of this node */
     int64_t wall_s;     /* for time stamps that people read */

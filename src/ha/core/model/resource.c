@@ -196,7 +196,7 @@ const QField ha_resource_options[] = {
              "a node that has one. relocate is the same as migrate.",
       .summary = "Action when its uplink is lost." },
     { "on-poweroff", &q_field_switch, Q_MEMBER(HaConfig, stays_off), .json = "stays_off",
-      .standard = "restart", Q_VALUES("restart", "stop"), .since = 5,
+      .standard = "restart", Q_VALUES("restart", "stop"),
       .doc = "Action when the guest powers itself off: the VM is started again, or its requested state becomes "
              "stopped. A crashed VM is restarted.",
       .summary = "Action when the guest powers off." },

@@ -697,7 +697,6 @@ lrm_text(const HaLrmStatus *status, ResultDetail detail)
 {
     GString *out = g_string_new("{");
 
-    ha_put_int(out, "cfsd_level", 1, 0); /* without it, release 0.4.0 suspends no VM */
     if (status->reports_shutdown)
         ha_put_int(out, "host_goes_down", status->host_goes_down, -1);
     ha_put_string(out, "mode", ha_mode_name(status->mode));

@@ -104,8 +104,6 @@ typedef struct {
     char *disarm_mode;    /* "freeze", "ignore"; NULL: armed */
     char *disarm_state;   /* "deferred", "disarming", "disarmed" */
     GHashTable *services; /* sid -> HaService */
-    bool avoids_table; /* not stored: its text must not use status_table.h, which 0.4.0 cannot read
-                        */
 } HaStatus;
 
 HaStatus *ha_status_new(void);

@@ -95,8 +95,7 @@ ha_status_put_compact(GString *out, const HaStatus *status, size_t max_bytes)
         if (fallbacks[i].drop != NULL) {
             fallbacks[i].drop(reduced);
         }
-        (status->avoids_table ? put_groups : fallbacks[i].put)(g_string_truncate(out, begin),
-                                                               (const HaService *const *)reduced);
+        fallbacks[i].put(g_string_truncate(out, begin), (const HaService *const *)reduced);
     }
 }
 

@@ -207,7 +207,7 @@ ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GEr
 void
 ha_timing_fit_feed_check(HaTiming *timing, int check_ms)
 {
-    timing->feed_check_ms = MAX(timing->feed_check_ms, check_ms > 0 ? check_ms : WATCHDOG_FEED_MS);
+    timing->feed_check_ms = MAX(timing->feed_check_ms, check_ms);
     ha_timing_fit_device(timing, 0, 0);
 }
 

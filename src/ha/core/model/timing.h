@@ -63,7 +63,7 @@ bool ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing
 void ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms);
 
 /** ha_timing_fit_feed_check: raises W and L as far as a node's watchdogd needs it. @check_ms: the f
- *  that it reports; 0 from an earlier release, which reports none. */
+ *  that it reports. */
 void ha_timing_fit_feed_check(HaTiming *timing, int check_ms);
 
 /** ha_timing_device_ms: the longest H that costs no failover time when K is @local_end_ms. */

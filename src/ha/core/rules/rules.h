@@ -23,7 +23,6 @@ typedef struct {
 } HaRule;
 void ha_rule_free(HaRule *rule);
 
-enum { HA_RULE_PREFERENCE_SINCE = 5 }; /* the cluster version that those two options need */
 constexpr int HA_RULE_AVOID_SINCE = 6; /* an older master would follow the opposite of `avoids` */
 
 /**

@@ -138,6 +138,25 @@ test_downgraded_node_is_left_out(void)
     }
 }
 
+/* A cluster that was stopped on an old release has stored no version, and one node is still old. */
+static void
+test_too_old_node_is_left_out(void)
+{
+    SimWorld *world = start_cluster(1, 3, NEW);
+    SimNode *old = &world->nodes[0], *other = &world->nodes[1];
+
+    install(old, FORMAT_VERSION_UNREPORTED);
+    assert_epoch_lasts(other);
+    g_assert_false(is_quorate(old));
+    g_assert_cmpint(replica_cluster_version(other->replica), ==, OLD);
+    g_assert_cmpint(raise_to(other, OLD), ==, OLD);
+
+    install(&world->nodes[2], FORMAT_VERSION_UNREPORTED);
+    g_assert_false(is_quorate(other));
+    g_assert_nonnull(strstr(replica_quorum(other->replica).why, "older than the cluster's"));
+    sim_world_free(world);
+}
+
 /* The first node has no database, and so knows the version only from the others' reports. */
 static void
 test_reinstalled_node_leaves_it_out_too(void)
@@ -198,6 +217,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/cfs/core/cluster-version/rolling-upgrade", test_rolling_upgrade);
     g_test_add_func("/cfs/core/cluster-version/downgraded", test_downgraded_node_is_left_out);
+    g_test_add_func("/cfs/core/cluster-version/too-old", test_too_old_node_is_left_out);
     g_test_add_func("/cfs/core/cluster-version/reinstalled",
                     test_reinstalled_node_leaves_it_out_too);
     g_test_add_func("/cfs/core/cluster-version/newer-database", test_newer_database_is_refused);

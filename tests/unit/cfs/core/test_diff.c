@@ -96,7 +96,6 @@ test_round_trip_and_damage(void)
 
 static UpdateCode outcome;
 static size_t said_bytes;
-static bool third_is_old;
 
 static void
 on_answer(SimWorld *world, SimNode *node, uint64_t id, const UpdateResult *result)
@@ -108,17 +107,6 @@ static void
 on_said(SimNode *node, GBytes *message)
 {
     said_bytes += g_bytes_get_size(message);
-}
-
-/* An earlier release reports no format version. */
-static void
-on_stepped(SimWorld *world, SimNode *node)
-{
-    Member *third = node->replica != NULL ? replica_member(node->replica, 3) : NULL;
-
-    if (third_is_old && third != NULL) {
-        third->format_incarnation = 0;
-    }
 }
 
 static void
@@ -159,19 +147,18 @@ static const char *const first[] = { "a", NULL }, *const second[] = { "b", NULL 
 static const char *const both[] = { "a", "b", NULL };
 
 static SimWorld *
-cluster_with_two_files(bool with_old_node)
+cluster_with_two_files(void)
 {
     static const uint32_t votes[] = { 1, 1, 1 };
     SimWorld *world = sim_world_new(1, 3);
     g_autofree char *text = sim_corosync_conf(world->n_nodes, votes, 0);
     uint64_t inode = 1;
 
-    third_is_old = with_old_node;
     g_hash_table_insert(world->nodes[0].disk.entries, g_memdup2(&inode, sizeof inode),
                         tree_entry_new(inode, TREE_ROOT, 1, 1, 1800000000, TREE_FILE,
                                        "corosync.conf", g_bytes_new(text, strlen(text))));
     world->nodes[0].disk.figures = (TreeFigures){ .version = 1, .writer = 1 };
-    world->hooks = (SimHooks){ .answer = on_answer, .said = on_said, .stepped = on_stepped };
+    world->hooks = (SimHooks){ .answer = on_answer, .said = on_said };
     for (uint32_t n = 0; n < world->n_nodes; n++) {
         sim_power_on(&world->nodes[n]);
     }
@@ -192,50 +179,12 @@ assert_content(SimNode *node, const char *path, int step)
 static void
 test_two_large_files(void)
 {
-    SimWorld *world = cluster_with_two_files(false);
+    SimWorld *world = cluster_with_two_files();
 
     g_assert_cmpint(write_entries(world, both, ENTRIES), ==, UPDATE_DONE);
     g_assert_cmpuint(said_bytes, <, 2000);
     assert_content(&world->nodes[2], "a", ENTRIES);
     assert_content(&world->nodes[2], "b", ENTRIES);
-    sim_world_free(world);
-}
-
-static void
-test_old_member(void)
-{
-    SimWorld *world = cluster_with_two_files(true);
-
-    g_assert_cmpint(write_entries(world, both, ENTRIES), ==, UPDATE_TOO_BIG);
-    g_assert_cmpint(write_entries(world, first, ENTRIES), ==, UPDATE_DONE);
-    g_assert_cmpuint(said_bytes, >, 500000);
-    sim_power_off(&world->nodes[2]);
-    run(world, 20);
-    g_assert_cmpint(write_entries(world, both, 1000), ==, UPDATE_DONE);
-    sim_world_free(world);
-}
-
-/* The difference is lost with its epoch, and the next epoch has an old member. */
-static void
-test_sent_again(gconstpointer data)
-{
-    const char *const *paths = data;
-    SimWorld *world = cluster_with_two_files(false);
-    g_autoptr(GBytes) content = entries(ENTRIES);
-
-    sim_cfsd_stop(&world->nodes[1], true);
-    sim_cfsd_stop(&world->nodes[2], true);
-    send_write(world, paths, content);
-    sim_run_until(world, world->now_us + (100 * SIM_MS));
-    third_is_old = true;
-    for (int n = 1; n <= 2; n++) {
-        sim_cfsd_kill(&world->nodes[n]);
-        sim_cfsd_start(&world->nodes[n]);
-    }
-    run(world, 10);
-    g_assert_cmpint(outcome, ==, paths == both ? UPDATE_UNKNOWN : UPDATE_DONE);
-    g_assert_true(paths == both || said_bytes > 500000);
-    assert_content(&world->nodes[2], "a", paths == both ? 0 : ENTRIES);
     sim_world_free(world);
 }
 
@@ -246,8 +195,5 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/diff/size", test_size);
     g_test_add_func("/cfs/core/diff/round-trip-and-damage", test_round_trip_and_damage);
     g_test_add_func("/cfs/core/diff/two-large-files", test_two_large_files);
-    g_test_add_func("/cfs/core/diff/old-member", test_old_member);
-    g_test_add_data_func("/cfs/core/diff/sent-again-whole", first, test_sent_again);
-    g_test_add_data_func("/cfs/core/diff/too-large-to-send-again", both, test_sent_again);
     return g_test_run();
 }

@@ -74,18 +74,6 @@ test_manager_status(void)
     }
 }
 
-/* Release 0.4.0 would take a table for a damaged file. */
-static void
-test_no_table_in_mixed_cluster(void)
-{
-    g_autoptr(HaStatus) status = varied_status(4);
-
-    status->avoids_table = true;
-    g_autofree char *text = ha_status_text(status);
-    g_assert_null(strstr(text, "\"table\""));
-    g_assert_nonnull(strstr(text, "\"groups\""));
-}
-
 /* One node has all resources, and each has failed. */
 static void
 test_lrm_status(void)
@@ -327,7 +315,6 @@ test_endless_conflict(Master *master, gconstpointer data)
     g_assert_cmpint(run(master, 60), ==, 1);
 }
 
-/* Beside a node of an earlier release, both files are sent whole. */
 static void
 test_files_too_large_together(Master *master, gconstpointer data)
 {
@@ -383,6 +370,5 @@ main(int argc, char **argv)
     MASTER_TEST("files-too-large-together", 9, test_files_too_large_together);
     MASTER_TEST("refused-request", 9, test_refused_request);
     MASTER_TEST("running-vms-first", HA_RESOURCES_MAX, test_running_vms_first);
-    g_test_add_func("/ha/core/commit-size/mixed-cluster", test_no_table_in_mixed_cluster);
     return g_test_run();
 }

@@ -178,7 +178,6 @@ test_start_between_migrations(void)
         ha_timing("fast", NULL, &timing, NULL);
         HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .emit = emit_nothing };
         Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
-        world->cluster_version = 5;
         if (i != SHARED) {
             config->copies = ha_copies_new();
             ha_copies_add(config->copies, "node2", 0, HA_LOSS_UNLIMITED);
@@ -231,7 +230,6 @@ static void
 set_up(Fixture *f, gconstpointer data)
 {
     *f = (Fixture){ .world = cluster_new(3, 1) };
-    f->world->cluster_version = 5;
     f->config = cluster_config(f->world, "vm:100");
     f->config->copies = ha_copies_new();
     ha_copies_add(f->config->copies, "node2", 0, HA_LOSS_UNLIMITED);

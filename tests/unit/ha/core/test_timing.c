@@ -230,7 +230,7 @@ test_earlier_watchdogd(void)
 {
     static const struct {
         int check_ms, w, l;
-    } rows[] = { { 0, 6000, 8000 }, { 50, 5800, 7400 } };
+    } rows[] = { { 250, 6000, 8000 }, { 50, 5800, 7400 } };
 
     for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
         HaTiming timing;
@@ -253,8 +253,9 @@ test_adopt_other_release(void)
         const char *granted, *wanted;
         int granted_check_ms, wanted_check_ms;
     } rows[] = {
-        { "fast", "fast", 0, 50 },     { "fast", "fast", 50, 0 },    { "steady", "steady", 0, 50 },
-        { "steady", "steady", 50, 0 }, { "classic", "fast", 0, 50 }, { "fast", "classic", 50, 50 },
+        { "fast", "fast", 250, 50 },     { "fast", "fast", 50, 250 },
+        { "steady", "steady", 250, 50 }, { "steady", "steady", 50, 250 },
+        { "classic", "fast", 250, 50 },  { "fast", "classic", 50, 50 },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
