@@ -2,6 +2,7 @@
 #include <string.h>
 #include "access/passkeys.h"
 #include "access/passwords.h"
+#include "cfs/client/text.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -10,13 +11,11 @@
 #define FILE_NAME "priv/tfa.cfg"
 #define KEY_MARK "webauthn:" /* before what a browser says for a key */
 
-enum { FILE_MAX_BYTES = 1024 * 1024 };
-
 JsonObject *
 factors_read(GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/" FILE_NAME, FILE_MAX_BYTES, NULL, &cause);
+    g_autofree char *text = cfs_read_mounted(FILE_NAME, &cause);
 
     /* Taking an unreadable file as empty would admit users without their second factor. */
     if (text == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {

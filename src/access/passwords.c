@@ -2,6 +2,8 @@
 #include <crypt.h>
 #include <string.h>
 #include <sys/random.h>
+#include "base/text_lines.h"
+#include "cfs/client/text.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -10,7 +12,7 @@
 #define SHADOW_FILE "priv/shadow.cfg"
 #define CHANGED_FILE "priv/shadow-changed.cfg" /* others' readers take no third field */
 
-enum { SHADOW_MAX_BYTES = 1024 * 1024, SALT_LENGTH = 8, CHPASSWD_MS = 10000 };
+enum { SALT_LENGTH = 8, CHPASSWD_MS = 10000 };
 
 char *
 random_text(const char *alphabet, size_t length)
@@ -59,8 +61,8 @@ line_of(char **lines, const char *name)
 static char **
 read_fields(const char *path, const char *name)
 {
-    g_autofree char *text = q_file_read(path, SHADOW_MAX_BYTES, NULL, NULL);
-    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_autofree char *text = cfs_read_mounted(path, NULL);
+    g_auto(GStrv) lines = q_text_lines(text);
     const char *line = line_of(lines, name);
 
     return line != NULL ? g_strsplit(line, ":", 3) : NULL;
@@ -69,7 +71,7 @@ read_fields(const char *path, const char *name)
 int64_t
 passwords_changed_s(const char *name)
 {
-    g_auto(GStrv) fields = read_fields(Q_PVE_DIR "/" CHANGED_FILE, name);
+    g_auto(GStrv) fields = read_fields(CHANGED_FILE, name);
 
     return fields != NULL ? g_ascii_strtoll(fields[1], NULL, 10) : 0;
 }
@@ -77,7 +79,7 @@ passwords_changed_s(const char *name)
 bool
 passwords_check(const char *name, const char *password, GError **error)
 {
-    g_auto(GStrv) fields = read_fields(Q_PVE_DIR "/" SHADOW_FILE, name);
+    g_auto(GStrv) fields = read_fields(SHADOW_FILE, name);
 
     if (fields != NULL) {
         struct crypt_data data = { 0 };

@@ -1,4 +1,6 @@
 #include "access/realms.h"
+#include "base/text_encoding.h"
+#include "cfs/client/text.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -25,9 +27,27 @@ realms_parse(const char *text)
 QSectionConfig *
 realms_read(void)
 {
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/" REALMS_FILE, FILE_MAX_BYTES, NULL, NULL);
+    g_autoptr(GError) error = NULL;
+    g_autofree char *text = cfs_read_mounted(REALMS_FILE, &error);
 
-    return realms_parse(text);
+    if (!g_error_matches(error, Q_ERROR, Q_ERROR_INVALID)) {
+        return realms_parse(text);
+    }
+    /* A file in another encoding adds no realm, but must not lift a required second factor. */
+    size_t size = 0;
+    g_autofree char *bytes = q_file_read(Q_PVE_DIR "/" REALMS_FILE, FILE_MAX_BYTES, &size, NULL);
+    g_autofree char *converted = q_text_convert(bytes, size);
+    g_autoptr(QSectionConfig) written = realms_parse(converted);
+    QSectionConfig *realms = realms_parse(NULL);
+    const GPtrArray *sections = q_section_config_sections(realms);
+
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *same = q_section_config_find(written, q_section_id(sections->pdata[i]));
+
+        q_section_set(sections->pdata[i], "tfa", q_section_get(same, "tfa", NULL));
+    }
+    g_ptr_array_add((GPtrArray *)q_section_config_warnings(realms), g_strdup(error->message));
+    return realms;
 }
 
 char *

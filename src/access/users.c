@@ -1,5 +1,8 @@
 #include "access/users.h"
 #include <sys/stat.h>
+#include "base/text_encoding.h"
+#include "base/text_lines.h"
+#include "cfs/client/text.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -25,6 +28,23 @@ is_kept(const struct stat *info, int64_t now_ms)
            && q_clock_wall_s() - info->st_mtime > SETTLED_S;
 }
 
+/* A file in another encoding grants nothing. Root's line can only restrict root's login. */
+static UserCfg *
+parse_root_only(void)
+{
+    size_t size = 0;
+    g_autofree char *bytes = q_file_read(FILE_NAME, USER_CFG_MAX_BYTES, &size, NULL);
+    g_autofree char *converted = q_text_convert(bytes, size);
+    g_auto(GStrv) lines = q_text_lines(converted);
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (g_regex_match_simple("^\\s*user\\s*:\\s*root@pam\\s*:", *line, G_REGEX_CASELESS, 0)) {
+            return user_cfg_parse(*line);
+        }
+    }
+    return user_cfg_parse("");
+}
+
 UserCfg *
 users_read(void)
 {
@@ -41,9 +61,10 @@ users_read(void)
         return user_cfg_parse("");
     }
     if (!is_kept(&info, q_clock_mono_ms())) {
-        g_autofree char *text = q_file_read(FILE_NAME, USER_CFG_MAX_BYTES, NULL, NULL);
-        if (text == NULL) {
-            return user_cfg_parse(""); /* a failed read is not cached */
+        g_autoptr(GError) error = NULL;
+        g_autofree char *text = cfs_read_mounted("user.cfg", &error);
+        if (text == NULL) { /* a failed read is not cached */
+            return error->code == Q_ERROR_INVALID ? parse_root_only() : user_cfg_parse("");
         }
         user_cfg_free(kept);
         kept = user_cfg_parse(text);

@@ -7,7 +7,6 @@
 #include <unistd.h>
 #include "access/core/trail.h"
 #include "api/call.h"
-#include "base/text_lines.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -152,23 +151,13 @@ record_text(const ApiAudit *what)
     return q_json_object_text(record, Q_JSON_COMPACT);
 }
 
-/* Without the NULs that a lack of power may leave: the text would end there. */
-static char *
-read_text(const char *file, GError **error)
-{
-    size_t size = 0;
-    g_autofree char *bytes = q_file_read(file, 2 * FILE_MAX_BYTES, &size, error);
-
-    return bytes != NULL ? q_text_from(bytes, size) : NULL;
-}
-
 /* Both files become the older one, at the cost of those who wrote most. */
 static void
 make_room(void)
 {
     g_autoptr(GError) error = NULL;
-    g_autofree char *before = read_text(FILE_BEFORE, NULL);
-    g_autofree char *now = read_text(FILE_NOW, &error);
+    g_autofree char *before = q_file_read(FILE_BEFORE, 2 * FILE_MAX_BYTES, NULL, NULL);
+    g_autofree char *now = q_file_read(FILE_NOW, 2 * FILE_MAX_BYTES, NULL, &error);
     g_autofree char *both = g_strconcat(before != NULL ? before : "", "\n", now, NULL);
     g_autofree char *kept = trail_thin(both, FILE_MAX_BYTES);
 

@@ -14,6 +14,7 @@
 #include "cfs/client/author.h"
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/conditions.h"
+#include "cfs/client/text.h"
 #include "ha/core/insight/statement.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
@@ -658,6 +659,26 @@ run_method(ApiCall *call, GError **error)
     }
 }
 
+/* Logins go on beside a file in another encoding, but its objects must not look deleted. */
+static bool
+check_access_files(const ApiMethod *method, GError **error)
+{
+    const char *path = method->path != NULL ? method->path : "";
+    g_autoptr(GError) cause = NULL;
+    const char *name = NULL;
+
+    if (g_str_has_prefix(path, "/access/domains/")) {
+        name = "domains.cfg";
+    } else if (g_str_has_prefix(path, "/pools") || g_str_has_prefix(path, "/access/users")
+               || g_str_has_prefix(path, "/access/groups")
+               || g_str_has_prefix(path, "/access/roles")
+               || g_str_has_prefix(path, "/access/acl")) {
+        name = "user.cfg";
+    }
+    g_free(name != NULL ? cfs_read_mounted(name, &cause) : NULL);
+    return !g_error_matches(cause, Q_ERROR, Q_ERROR_INVALID) || q_propagate_error(error, &cause);
+}
+
 static JsonNode *
 run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
@@ -666,7 +687,8 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     if (call->method->needs_quorum && !ops_check_quorum(api_ops(call), error)) {
         return NULL;
     }
-    if (!api_version_check(call, call->priv->args, error)) {
+    if (!api_version_check(call, call->priv->args, error)
+        || !check_access_files(call->method, error)) {
         return NULL;
     }
     if (call->method->returns == API_UPID && !call->is_task) {

@@ -5,6 +5,7 @@
 #include "storage/core/prune.h"
 #include "storage/core/volume_id.h"
 #include "sys/file.h"
+#include "sys/text_file.h"
 
 #define FROM(n) .has_min = true, .min = (n)
 #define NO_EFFECT "Accepted for compatibility; has no effect."
@@ -289,7 +290,7 @@ GHashTable *
 backup_options_read_defaults(GPtrArray *warnings)
 {
     g_autoptr(GError) error = NULL;
-    g_autofree char *text = q_file_read(BACKUP_DEFAULTS_FILE, DEFAULTS_MAX_BYTES, NULL, &error);
+    g_autofree char *text = q_file_read_utf8(BACKUP_DEFAULTS_FILE, DEFAULTS_MAX_BYTES, &error);
 
     if (text == NULL && error->code != Q_ERROR_NOT_FOUND && warnings != NULL) {
         g_ptr_array_add(warnings, g_strdup(error->message));

@@ -17,6 +17,7 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/text_file.h"
 
 #define SLOT_FILE Q_RUN_DIR "/vzdump.lock"
 #define HOLDER_FILE Q_RUN_DIR "/vzdump.pid" /* "PID TICKS" of the task that has the slot */
@@ -70,7 +71,14 @@ backup_task_options(CfsClient *cfs, GHashTable *given, GPtrArray *warnings, GErr
 {
     g_autoptr(GHashTable) defaults = backup_options_read_defaults(warnings);
     const char *id = backup_options_storage(given, defaults);
+    g_autoptr(GError) unreadable = NULL;
 
+    /* Without the node's retention, that of the storage might delete backups. */
+    g_free(q_file_read_utf8(BACKUP_DEFAULTS_FILE, SIZE_MAX, &unreadable));
+    if (g_error_matches(unreadable, Q_ERROR, Q_ERROR_INVALID)) {
+        q_propagate_error(error, &unreadable);
+        return NULL;
+    }
     if (id == NULL) {
         return backup_options_merge(given, defaults, NULL);
     }

@@ -5,7 +5,6 @@
 #include "backup/options.h"
 #include "backup/vm_config.h"
 #include "backup/vm_priv.h"
-#include "base/text_lines.h"
 #include "cfs/client/queries.h"
 #include "guest/config/history.h"
 #include "guest/fault/disk_faults.h"
@@ -275,9 +274,7 @@ add_configuration(Backup *backup, const GuestSection *section, GError **error)
 
     json_object_set_string_member(backup->target, "config", config);
     if (firewall != NULL && version != CFS_ABSENT) {
-        g_autofree char *text = q_text_utf8(firewall);
-
-        json_object_set_string_member(backup->target, "firewall", text);
+        json_object_set_string_member(backup->target, "firewall", firewall);
     }
     return firewall != NULL;
 }

@@ -1,5 +1,6 @@
 #include "backup/vm_config.h"
 #include <string.h>
+#include "base/text_encoding.h"
 #include "base/text_lines.h"
 #include "guest/core/machine.h"
 #include "guest/core/volumes.h"
@@ -172,7 +173,7 @@ text_of(GBytes *content, const char *name, GError **error)
         q_set_error(error, Q_ERROR_INVALID, "'%s' in the archive is not text", name);
         return NULL;
     }
-    return length > 0 ? g_strndup(bytes, length) : g_strdup("");
+    return q_text_convert(bytes, length);
 }
 
 char *

@@ -1,56 +1,41 @@
 #include "base/text_lines.h"
 #include <string.h>
 
-/* Of the bytes 0x80 to 0x9f; from 0xa0 on it is Latin-1, whose bytes are their characters. */
-static const gunichar windows[] = {
-    0x20ac, 0x0081, 0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
-    0x2039, 0x0152, 0x008d, 0x017d, 0x008f, 0x0090, 0x2018, 0x2019, 0x201c, 0x201d, 0x2022,
-    0x2013, 0x2014, 0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0x009d, 0x017e, 0x0178,
-};
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
-char *
-q_text_utf8(const char *text)
+const char *
+q_text_skip_mark(const char *text)
 {
-    GString *out = g_string_new(NULL);
-    const char *end;
-
-    while (!g_utf8_validate(text, -1, &end)) {
-        guchar byte = (guchar)*end;
-        bool special = byte < 0x80 + G_N_ELEMENTS(windows);
-        g_string_append_len(out, text, end - text);
-        g_string_append_unichar(out, special ? windows[byte - 0x80] : byte);
-        text = end + 1;
-    }
-    g_string_append(out, text);
-    return g_string_free(out, FALSE);
+    return g_str_has_prefix(text, BYTE_ORDER_MARK) ? text + strlen(BYTE_ORDER_MARK) : text;
 }
 
 char *
 q_text_from(const void *data, size_t size)
 {
-    const unsigned char *bytes = data;
-    bool little = size >= 2 && bytes[0] == 0xff && bytes[1] == 0xfe;
-    bool big = size >= 2 && bytes[0] == 0xfe && bytes[1] == 0xff;
-    g_autofree gunichar2 *units = little || big ? g_new0(gunichar2, size / 2) : NULL;
+    char *text = g_utf8_make_valid(size > 0 ? data : "", (gssize)size);
+    const char *start = q_text_skip_mark(text);
 
-    for (size_t i = 1; units != NULL && i < size / 2; i++) {
-        units[i - 1] = bytes[2 * i + little] << 8 | bytes[2 * i + big];
+    return start == text ? text : memmove(text, start, strlen(start) + 1);
+}
+
+char **
+q_text_split(GStringChunk *strings, const char *text)
+{
+    text = q_text_skip_mark(text != NULL ? text : "");
+    char *rest = *text != '\0' ? g_string_chunk_insert(strings, text) : NULL;
+    const char *separator = strchr(text, '\n') != NULL ? "\n" : "\r";
+    GPtrArray *lines = g_ptr_array_new();
+
+    while (rest != NULL) {
+        char *line = strsep(&rest, separator);
+
+        for (char *end = strchr(line, '\0'); end > line && end[-1] == '\r'; end--) {
+            end[-1] = '\0';
+        }
+        g_ptr_array_add(lines, line);
     }
-    char *text = units != NULL ? g_utf16_to_utf8(units, -1, NULL, NULL, NULL) : NULL;
-    if (text != NULL) {
-        return text;
-    }
-    size_t length = 0, begin = size >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    if (size > 0 && memchr(bytes, '\0', size) == NULL) {
-        return g_strndup((const char *)bytes + begin, size - begin);
-    }
-    text = g_malloc(size + 1);
-    for (size_t i = begin; i < size; i++) {
-        text[length] = (char)bytes[i];
-        length += bytes[i] != '\0'; /* would end the text, and what follows were lost */
-    }
-    text[length] = '\0';
-    return text;
+    g_ptr_array_add(lines, NULL);
+    return (char **)g_ptr_array_free(lines, FALSE);
 }
 
 static bool
@@ -63,7 +48,7 @@ is_unseen(gunichar c)
 static char *
 plain_line(const char *line)
 {
-    g_autofree char *text = q_text_utf8(line);
+    g_autofree char *text = g_utf8_make_valid(line, -1);
     GString *out = g_string_new(NULL);
     bool is_comment = false, is_blank = true; /* so far */
 
@@ -84,25 +69,16 @@ plain_line(const char *line)
 char **
 q_text_lines_in(GStringChunk *strings, const char *text)
 {
-    char *rest = text != NULL && *text != '\0' ? g_string_chunk_insert(strings, text) : NULL;
-    char separator = rest != NULL && strchr(rest, '\n') != NULL ? '\n' : '\r';
-    GPtrArray *lines = g_ptr_array_new();
+    char **lines = q_text_split(strings, text);
 
-    while (rest != NULL) {
-        char *line = rest;
-
-        rest = strchr(line, separator);
-        if (rest != NULL) {
-            *rest++ = '\0';
+    for (char **line = lines; *line != NULL; line++) {
+        if (!g_str_is_ascii(*line)) {
+            g_autofree char *plain = plain_line(*line);
+            *line = g_string_chunk_insert(strings, plain);
         }
-        if (!g_str_is_ascii(line)) {
-            g_autofree char *plain = plain_line(line);
-            line = g_string_chunk_insert(strings, plain);
-        }
-        g_ptr_array_add(lines, g_strchomp(line));
+        g_strchomp(*line);
     }
-    g_ptr_array_add(lines, NULL);
-    return (char **)g_ptr_array_free(lines, FALSE);
+    return lines;
 }
 
 char **

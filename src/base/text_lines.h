@@ -2,10 +2,16 @@
 #include <stdbool.h>
 #include <glib.h>
 
-/** q_text_from: (transfer full): the text of a file of @size bytes, without a byte order mark. What
- *  Windows calls Unicode, UTF-16, would as a C string end after its first letter: it becomes UTF-8.
- *  NULs are left out. */
+/** q_text_from: (transfer full): @size bytes as UTF-8, without a byte order mark. Other bytes
+ * become U+FFFD, so a file that takes effect is read with q_text_decode() (text_encoding.h). */
 char *q_text_from(const void *data, size_t size);
+
+const char *q_text_skip_mark(const char *text); /* borrowed: what follows a byte order mark */
+
+/** q_text_split: (transfer container): the lines of @text (nullable) as they are written, without a
+ *  byte order mark and line ends. They are stored in @strings. A line "" follows the last newline.
+ */
+char **q_text_split(GStringChunk *strings, const char *text);
 
 /**
  * q_text_lines: the lines of a configuration file, as whoever wrote it saw them
@@ -14,7 +20,7 @@ char *q_text_from(const void *data, size_t size);
  * Editors and web pages leave marks that nobody sees. A byte order mark and zero-width spaces are
  * dropped, as is what a line has at its end of blanks and of Windows' line end. Other spaces than
  * the plain one (no-break space) are blanks, except in `#` lines, which are people's text.
- * The text is UTF-8 afterwards (q_text_utf8).
+ * Bytes that are not UTF-8 become U+FFFD.
  *
  * Returns: (transfer full): split at '\n', so that a line "" follows the last one
  */
@@ -22,10 +28,6 @@ char **q_text_lines(const char *text);
 
 /** q_text_lines_in: (transfer container): the same lines, stored in @strings: faster for many */
 char **q_text_lines_in(GStringChunk *strings, const char *text);
-
-/** q_text_utf8: (transfer full): @text; bytes that are not UTF-8 are taken for Windows-1252, which
- *  contains Latin-1 */
-char *q_text_utf8(const char *text);
 
 /** q_text_excerpt: (transfer full): @text, shortened to fit into a message */
 char *q_text_excerpt(const char *text);

@@ -5,11 +5,10 @@
 #include "api/storage/methods.h"
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
+#include "cfs/client/text.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"
-
-#define CONFIG_MAX_BYTES (1024 * 1024)
 
 static int
 longest(JsonArray *rows, const char *member, int least)
@@ -27,7 +26,7 @@ longest(JsonArray *rows, const char *member, int least)
 static void
 warn_of_config(void)
 {
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/storage.cfg", CONFIG_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = cfs_read_mounted("storage.cfg", NULL);
     g_autoptr(StorageConfig) config = storage_config_parse(text);
     const GPtrArray *warnings = storage_config_warnings(config);
 

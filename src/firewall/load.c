@@ -30,14 +30,8 @@ fw_held_text(const char *text, const char *reason)
     return g_strconcat(digest, "\n", reason, NULL);
 }
 
-/* Keeps a UTF-8 byte order mark, so that an edit through the API does not remove it. */
-static char *
-text_of(const char *data, size_t length)
-{
-    return strlen(data) == length ? g_strdup(data) : q_text_from(data, length);
-}
-
-/* @text: (out): NULL if there is no such file */
+/* @text: (out): NULL if there is no such file. One in another encoding has invalid lines, so its
+ * last good version applies. */
 static bool
 read_optional(CfsClient *cfs, const char *path, char **text, uint64_t *version, GError **error)
 {
@@ -45,7 +39,7 @@ read_optional(CfsClient *cfs, const char *path, char **text, uint64_t *version, 
     size_t length = 0;
     g_autofree char *data = cfs_read(cfs, path, version, &length, &cause);
 
-    *text = data != NULL ? text_of(data, length) : NULL;
+    *text = data != NULL ? q_text_from(data, length) : NULL;
     if (data == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         g_propagate_prefixed_error(error, g_steal_pointer(&cause), "cannot read %s: ", path);
         return false;
@@ -476,7 +470,7 @@ load_tree(FwInputs *inputs, const char *top, const char *below, GError **error)
         if (data == NULL) {
             return false;
         }
-        g_autofree char *text = text_of(data, length);
+        g_autofree char *text = q_text_from(data, length);
         if (vmid != 0) {
             fw_load_guest_nics(inputs, vmid, text);
         } else {

@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <netinet/in.h>
 #include <string.h>
+#include "base/text_encoding.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
@@ -89,10 +90,25 @@ fw_flow_sources_read_cluster(FlowSources *sources, CfsClient *cfs, GError **erro
     return true;
 }
 
+/* HA and running VMs go on beside a file in another encoding, so its flows must stay allowed. */
+static char *
+read_in_any_encoding(CfsClient *cfs, const char *path, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    size_t size = 0;
+    g_autofree char *bytes = cfs_read(cfs, path, NULL, &size, &cause);
+
+    if (bytes == NULL && cause->code != Q_ERROR_NOT_FOUND) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    return q_text_convert(bytes, size);
+}
+
 bool
 fw_flow_sources_read_probes(FlowSources *sources, CfsClient *cfs, GError **error)
 {
-    g_autofree char *text = cfs_read_or_empty(cfs, FW_RESOURCES_PATH, NULL, error);
+    g_autofree char *text = read_in_any_encoding(cfs, FW_RESOURCES_PATH, error);
 
     flow_sources_set_resources(sources, text);
     return text != NULL;
@@ -101,9 +117,9 @@ fw_flow_sources_read_probes(FlowSources *sources, CfsClient *cfs, GError **error
 static bool
 read_servers(FlowSources *sources, CfsClient *cfs, GError **error)
 {
-    g_autofree char *storages = cfs_read_or_empty(cfs, "storage.cfg", NULL, error);
+    g_autofree char *storages = read_in_any_encoding(cfs, "storage.cfg", error);
     g_autofree char *fence =
-        storages != NULL ? cfs_read_or_empty(cfs, "ha/fence.cfg", NULL, error) : NULL;
+        storages != NULL ? read_in_any_encoding(cfs, "ha/fence.cfg", error) : NULL;
     g_autofree char *sdn =
         fence != NULL ? cfs_read_or_empty(cfs, SDN_RUNNING_PATH, NULL, error) : NULL;
 

@@ -111,7 +111,7 @@ objects_read_firewall(ObjectReader *reader, const char *key, const char *text)
                          reader->at };
     Object *section = own.root;
 
-    for (guint i = 0; i < own.count; i++) { /* this parser also splits at a lone "\r" */
+    for (guint i = 0; i < own.count; i++) {
         plain[i] = g_strstrip(g_strdup(own.lines[i]));
     }
     while (object_reader_next(&own)) {

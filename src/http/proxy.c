@@ -33,6 +33,7 @@
 #include "sys/process.h"
 #include "sys/service.h"
 #include "sys/space.h"
+#include "sys/text_file.h"
 
 enum {
     PORT = 8006,
@@ -740,10 +741,15 @@ admit(const char *peer, GTlsCertificate *certificate, gpointer data)
 static void
 read_settings(Proxy *proxy)
 {
-    g_autofree char *text = q_file_read(SETTINGS_FILE, SETTINGS_MAX_BYTES, NULL, NULL);
+    g_autoptr(GError) error = NULL;
+    g_autofree char *text = q_file_read_utf8(SETTINGS_FILE, SETTINGS_MAX_BYTES, &error);
     g_autoptr(GPtrArray) complaints = g_ptr_array_new_with_free_func(g_free);
 
     proxy->settings = http_settings_parse(text != NULL ? text : "", complaints);
+    if (g_error_matches(error, Q_ERROR, Q_ERROR_INVALID)) {
+        proxy->settings->broken = true;
+        q_warn("only 127.0.0.1, ::1 and cluster members can connect, because %s", error->message);
+    }
     for (guint i = 0; i < complaints->len; i++) {
         q_warn(SETTINGS_FILE ": %s", (const char *)complaints->pdata[i]);
     }

@@ -7,6 +7,7 @@
 #include "backup/config_archive.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
+#include "base/text_encoding.h"
 #include "base/text_lines.h"
 #include "cfs/client/constants.h"
 #include "sys/file.h"
@@ -252,6 +253,23 @@ check_files(const ImportSource *source, GError **error)
     return has_node || q_set_error(error, Q_ERROR_INVALID, "it has no files in 'nodes/'");
 }
 
+/* Before anything parses them. */
+static void
+convert_files(ImportSource *source)
+{
+    GHashTableIter iter;
+    gpointer path, content;
+
+    for (g_hash_table_iter_init(&iter, source->files);
+         g_hash_table_iter_next(&iter, &path, &content);) {
+        GBytes *converted = q_text_convert_file(path, content);
+
+        if (converted != NULL) {
+            g_hash_table_iter_replace(&iter, converted);
+        }
+    }
+}
+
 ImportSource *
 import_source_read(const char *path, GError **error)
 {
@@ -273,6 +291,7 @@ import_source_read(const char *path, GError **error)
         ok = q_set_error(error, Q_ERROR_INVALID,
                          "expected a config.db, or a copy of /etc/pve with 'nodes/' in it");
     }
+    convert_files(source);
     if (!ok || !check_files(source, error)) {
         q_prefix_error(error, "cannot import '%s': ", path);
         return NULL;

@@ -4,6 +4,8 @@
 #include "backup/job_fault.h"
 #include "base/datacenter_cfg.h"
 #include "base/section_config.h"
+#include "base/text_encoding.h"
+#include "base/text_lines.h"
 #include "firewall/core/file.h"
 #include "guest/core/config.h"
 #include "guest/core/confine_rule.h"
@@ -16,7 +18,7 @@
 #include "storage/core/storage_fault.h"
 #include "sys/file.h"
 
-enum { NAMED_MAX = 5 };
+enum { NAMED_MAX = 5, FILE_MAX_BYTES = 1024 * 1024 };
 
 #define VMS "pve/nodes/*/qemu-server/*.conf"
 #define KEPT_SETTINGS                                                                              \
@@ -32,6 +34,7 @@ typedef struct {
     bool (*holds)(const char *text, const char *what);
     GPtrArray *(*find)(
         const char *root); /* instead of all that, to compare files with each other */
+    bool is_not_utf8;      /* instead of @what */
 } Match;
 
 static bool
@@ -193,6 +196,9 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "faulty-section", { "pve/{storage,replication,jobs,ha/resources,ha/rules}.cfg", NULL, has_faulty_section },
       "A storage, job, HA resource or HA rule with an unknown key or another faulty line is inactive",
       "Correct or delete the lines that 'pvecm doctor' names." },
+    { UPGRADE_FROM_0_5, "encoding", { "{pve/{,*/,nodes/*/,nodes/*/qemu-server/}*.{cfg,conf,fw},pve/nodes/*/config,vzdump.conf,default/pveproxy}", .is_not_utf8 = true },
+      "A file that is not UTF-8 is converted once, and later ones are not read",
+      "Let the editor or script that wrote it write UTF-8." },
     { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },
       "A node affinity rule with 'affinity negative' keeps its VMs off its nodes, so they may migrate",
       "Disable the rule until all nodes are upgraded, or remove that line if the VMs should stay." },
@@ -303,9 +309,13 @@ find_matches(const char *root, const Match *match)
 
     glob(pattern, GLOB_BRACE, NULL, &files); /* after a failure, the list is empty */
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        g_autofree char *text = q_file_read_or_empty(files.gl_pathv[i]);
+        size_t size = 0;
+        g_autofree char *bytes = q_file_read(files.gl_pathv[i], FILE_MAX_BYTES, &size, NULL);
+        g_autofree char *stored = q_text_convert(bytes, size);
+        const char *text = q_text_skip_mark(stored);
 
-        if (match->holds != NULL
+        if (match->is_not_utf8 ? size > 0 && !g_utf8_validate_len(bytes, size, NULL)
+            : match->holds != NULL
                 ? match->holds(text, match->what)
                 : g_regex_match_simple(match->what, text, G_REGEX_MULTILINE | G_REGEX_RAW, 0)) {
             g_ptr_array_add(paths, g_utf8_make_valid(files.gl_pathv[i] + strlen(root), -1));

@@ -33,9 +33,7 @@ read_pinned(CfsClient *cfs, CfsTxn *txn, const char *path, bool *exists, GError 
         return NULL;
     }
     /* As firewall/load.c reads it, so that the digests agree. */
-    return data == NULL             ? g_strdup("")
-           : strlen(data) == length ? g_steal_pointer(&data)
-                                    : q_text_from(data, length);
+    return q_text_from(data, length);
 }
 
 static bool

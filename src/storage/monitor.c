@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <syslog.h>
 #include <unistd.h>
+#include "cfs/client/text.h"
 #include "rpc/frame.h"
 #include "storage/core/health.h"
 #include "storage/core/media.h"
@@ -676,6 +677,9 @@ on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 
     if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return;
+    }
+    if (ok != NULL && monitor->config != NULL && !cfs_response_is_readable(ok)) {
+        return; /* the last good version stays */
     }
     g_free(monitor->config);
     monitor->config = cfs_json_content(ok);

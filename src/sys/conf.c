@@ -4,6 +4,7 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/text_file.h"
 
 enum { CONF_MAX_BYTES = 1024 * 1024 };
 
@@ -26,10 +27,13 @@ static GKeyFile *
 load(void)
 {
     GKeyFile *file = g_key_file_new();
-    g_autoptr(GError) error = NULL;
-    g_autofree char *text = q_file_read(Q_CONF_FILE, CONF_MAX_BYTES, NULL, NULL);
+    g_autoptr(GError) error = NULL, unreadable = NULL;
+    g_autofree char *text = q_file_read_utf8(Q_CONF_FILE, CONF_MAX_BYTES, &unreadable);
     g_auto(GStrv) lines = q_text_lines(text);
 
+    if (g_error_matches(unreadable, Q_ERROR, Q_ERROR_INVALID)) {
+        q_warn("using defaults, because %s", unreadable->message);
+    }
     drop_strange(lines);
     g_autofree char *plain = g_strjoinv("\n", lines);
     if (!g_key_file_load_from_data(file, plain, strlen(plain), G_KEY_FILE_NONE, &error)) {

@@ -10,10 +10,12 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "base/text_encoding.h"
 #include "base/text_lines.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/system_disk.h"
+#include "sys/text_file.h"
 
 /* The program that filled the disk may take the released space first. */
 enum { LOCK_POLL_MS = 20, RESERVE_TRIES = 4 };
@@ -118,6 +120,32 @@ q_file_forget_attempts(const char *path)
     }
 }
 
+/* Files of the kernel and of other programs may have any bytes, and a power failure leaves NULs in
+ * a log. No UTF-8 begins with the bytes 0xfe and 0xff, with which UTF-16 does. */
+static char *
+text_of(const char *path, GString *bytes, GError **error)
+{
+    size_t length = strlen(bytes->str);
+
+    if ((guchar)bytes->str[0] >= 0xfe) {
+        return q_text_decode(path, bytes->str, bytes->len, error);
+    }
+    for (size_t i = length; i < bytes->len; i++) {
+        bytes->str[length] = bytes->str[i];
+        length += bytes->str[i] != '\0';
+    }
+    return g_strdup(q_text_skip_mark(g_string_truncate(bytes, length)->str));
+}
+
+char *
+q_file_read_utf8(const char *path, size_t max_bytes, GError **error)
+{
+    size_t size = 0;
+    g_autofree char *bytes = q_file_read(path, max_bytes, &size, error);
+
+    return bytes != NULL ? q_text_decode(path, bytes, size, error) : NULL;
+}
+
 char *
 q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error)
 {
@@ -148,7 +176,7 @@ q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error)
     }
     close(fd);
     if (length == NULL) {
-        return q_text_from(text->str, text->len);
+        return text_of(path, text, error);
     }
     *length = text->len;
     return g_string_free(g_steal_pointer(&text), FALSE);

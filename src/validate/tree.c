@@ -3,12 +3,14 @@
 #include "access/core/user_cfg.h"
 #include "access/realms.h"
 #include "base/sorted.h"
+#include "base/text_encoding.h"
 #include "base/text_lines.h"
 #include "cfs/client/snapshot.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/mapping.h"
 #include "notify/core/config.h"
 #include "storage/core/storage_cfg.h"
+#include "sys/paths.h"
 
 ConfigTree *
 config_tree_new(void)
@@ -16,6 +18,8 @@ config_tree_new(void)
     ConfigTree *tree = g_new0(ConfigTree, 1);
 
     tree->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    tree->encoding_faults = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    tree->unreadable = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     tree->valid_options = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     return tree;
 }
@@ -47,6 +51,8 @@ config_tree_free(ConfigTree *tree)
 {
     clear_derived(tree);
     g_hash_table_unref(tree->files);
+    g_hash_table_unref(tree->encoding_faults);
+    g_hash_table_unref(tree->unreadable);
     g_hash_table_unref(tree->valid_options);
     g_free(tree->node);
     g_free(tree);
@@ -56,6 +62,8 @@ void
 config_tree_set(ConfigTree *tree, const char *path, const char *text)
 {
     clear_derived(tree);
+    g_hash_table_remove(tree->encoding_faults, path);
+    g_hash_table_remove(tree->unreadable, path);
     if (text != NULL) {
         g_hash_table_insert(tree->files, g_strdup(path), g_strdup(text));
     } else {
@@ -91,8 +99,16 @@ config_tree_read(CfsClient *cfs, GError **error)
     while (g_hash_table_iter_next(&iter, &path, &content)) {
         gsize size;
         const void *data = g_bytes_get_data(content, &size);
+        g_autofree char *full = g_build_filename(Q_PVE_DIR, path, NULL);
+        char *fault = q_text_encoding_fault(full, data, size);
 
-        g_hash_table_insert(tree->files, g_strdup(path), q_text_from(size > 0 ? data : "", size));
+        g_hash_table_insert(tree->files, g_strdup(path), q_text_from(data, size));
+        if (fault != NULL) {
+            g_hash_table_insert(tree->encoding_faults, g_strdup(path), fault);
+        }
+        if (fault != NULL && !q_text_is_readable(data, size)) {
+            g_hash_table_add(tree->unreadable, g_strdup(path));
+        }
     }
     return tree;
 }
@@ -207,5 +223,6 @@ config_tree_has(ConfigTree *tree, const char *kind, const char *name)
     if (tree->names == NULL) {
         collect_names(tree);
     }
-    return g_hash_table_contains(tree->names, key);
+    /* D3: an unreadable file may define it. */
+    return g_hash_table_contains(tree->names, key) || g_hash_table_size(tree->unreadable) > 0;
 }

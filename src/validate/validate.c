@@ -194,7 +194,13 @@ config_validate(ConfigTree *tree, const char *path)
     if (validator == NULL || validator->validate == NULL || check.text == NULL) {
         return check.problems;
     }
-    validator->validate(&check);
+    const char *fault = g_hash_table_lookup(tree->encoding_faults, path);
+    if (fault != NULL) {
+        problem_add(&check, 0, CONFIG_INVALID, "%s", fault);
+    }
+    if (!g_hash_table_contains(tree->unreadable, path)) {
+        validator->validate(&check);
+    }
     if (check.problems->len > 0 && validator->validate != validate_fence) {
         hide_secrets(&check);
     }

@@ -6,9 +6,11 @@
 #define CPU_MODELS_FILE "virtual-guest/cpu-models.conf"
 
 struct ConfigTree {
-    GHashTable *files;         /* path -> text */
-    char *node;                /* (nullable): the one that it was read on */
-    GHashTable *valid_options; /* "KEY: VALUE" of VMs that has passed its check */
+    GHashTable *files;           /* path -> text */
+    GHashTable *encoding_faults; /* path -> message, of files that are not UTF-8 */
+    GHashTable *unreadable;      /* the paths of those that take no effect (a set) */
+    char *node;                  /* (nullable): the one that it was read on */
+    GHashTable *valid_options;   /* "KEY: VALUE" of VMs that has passed its check */
 
     /* Derived from the files when first needed. */
     GHashTable *names; /* "KIND NAME" of all that can be referred to */

@@ -15,7 +15,6 @@ populate; ok "the release takes the commands and requests" || exit
 responses read && on node1 cat /mnt/shared/responses.json > "$RECORDS/expected.new" && mv "$RECORDS"/expected.{new,json}
 ok "its responses are recorded" || exit
 
-# As the package does it: the LRM stops first and alone.
 upgrade() {
     local daemon
     on "$1" touch /var/lib/quorate/upgraded && unit "$1" stop quorate-lrmd && unit "$1" stop quorate-crmd || return
@@ -83,6 +82,7 @@ with_tpm=$(processes 120 121)
 restarts() { on "$1" sh -ec 'qm stop "$0"; qm start "$0"' "$2" 2>&1; } # NODE VMID
 exempt_vms() { on node1 sh -c 'grep -l "^confine: 0" /etc/pve/nodes/*/qemu-server/*.conf' | grep -oE '[0-9]{3}' | sort | xargs; }
 
+on node2 sh -c "printf '#Büro\nmemory: 32\n' | iconv -f UTF-8 -t UTF-16 > /etc/pve/qemu-server/130.conf"
 before=$(processes 100 101 500) stored=$(configuration node2)
 
 # The procedure of docs/guide/upgrade.md for the first node. The others are upgraded with HA armed.
@@ -94,6 +94,7 @@ is "$(on node2 pvecm status)" "*Cluster version:  5*6 waits for: node1 (release 
 is "$(new_option node2)" "*needs cluster version 6*node1 (release 0.5.0), node3 (release 0.5.0)*" "a new option is refused with their names"
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
 on node2 sh -ec 'qm start 122; qm start 123; qm stop 122; qm stop 123' > /dev/null; ok "the new node starts VMs that need root"
+is "$(on node2 qm config 130)" "*memory: 32*" "a file in UTF-16 is still read"
 ticket=$(login node1)
 same "$(ticket_status node2 "$ticket") $(ticket_status node1 "$(login node2)")" "200 200" "the releases accept each other's tickets"
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
@@ -125,6 +126,7 @@ on node1 qm migrate 121 node3 --online > /dev/null; is "$(confinement node3 121)
 said=$(restarts node1 120 && restarts node3 121 && restarts node2 122 && restarts node2 123); ok "each of them starts again"
 isnt "$said" "*new TPM*" "with its TPM"
 on node3 qm stop 121 && on node2 sh -ec 'qm stop 122; qm stop 123'
+soon 60 '#Büro*' "that file is converted" on node2 cat /etc/pve/qemu-server/130.conf
 new_option node1; is "$(configuration node1)" "*affinity negative*" "the new option is stored"
 same "$(ticket_status node3 "$ticket")" 200 "a ticket of the release still works"
 api node3 /access/ticket -X DELETE -b "PVEAuthCookie=$ticket" > /dev/null; same "$(ticket_status node3 "$ticket")" 401 "until it logs out"

@@ -54,3 +54,34 @@ is "$(warnings pvesh get /nodes/node1/network)" "*line 8*mtu 9000*" "an option w
 put /etc/network/interfaces.d/more 'iface vmbr0\n\tbridge-ports eth0\n'
 is "$(warnings pvesh set /nodes/node1/network/vmbr0 --type bridge --comments uplink)" "*configured in /etc/network/interfaces.d/more*" \
     "an interface of an included file gets no second stanza"
+
+# --- another encoding
+encode() { on node1 sh -c 'iconv -f UTF-8 -t "$1" "$0" > /run/encoded && cat /run/encoded > "$0"' "$1" "$2"; } # PATH ENCODING
+digest() { on node1 sha256sum "$1"; }
+remedy() { warnings "$@" | sed -n 's/.*convert the file: //p' | head -1; }
+login() { on node1 curl -ksf --noproxy '*' -m 60 https://127.0.0.1:8006/api2/json/access/ticket -d "username=$1" -d "password=$2" > /dev/null; }
+
+vm=/etc/pve/qemu-server/402.conf
+put $vm '#B\xfcro\nmemory: 64\n'
+before=$(digest $vm)
+is "$(warnings qm config 402)" "*402.conf*UTF-8*line 1*iconv*" "a comment in Latin-1 is reported"
+on node1 qm start 402 2> /dev/null && on node1 qm stop 402 2> /dev/null; ok "the VM starts with it"
+! on node1 qm set 402 --cores 2 &> /dev/null && [ "$(digest $vm)" = "$before" ]; ok "a change would lose the letter, and is refused"
+on node1 sh -c "$(remedy qm set 402 --cores 2)" && on node1 qm set 402 --cores 2 > /dev/null
+same "$(get /nodes/node1/qemu/402/config '.description | rtrimstr("\n")')" '"Büro"' "the printed command converts the file"
+
+on node1 pveum user add ada@pve --password long-enough --firstname Jörg
+for case in "storage.cfg UTF-16 pvesm status" "user.cfg WINDOWS-1252 pveum user list" "ha/resources.cfg UTF-16 ha-manager config" \
+    "nodes/node1/qemu-server/402.conf UTF-16LE qm start 402"; do
+    read -r file encoding command <<< "$case"
+    read -ra command <<< "$command"
+    [ "$file" != user.cfg ] || on node1 sed -i 's/J%C3%B6rg/Jörg/' /etc/pve/user.cfg
+    before=$(digest "/etc/pve/$file")
+    encode "/etc/pve/$file" "$encoding"
+    ! on node1 "${command[@]}" &> /dev/null; ok "$file in $encoding: ${command[*]} fails"
+    is "$(on node1 pvecm doctor --output-format json | jq -r --arg file "$file" '.findings[] | select(.file == $file) | .text')" \
+        "*UTF-8*iconv -f $encoding *" "the doctor names the encoding"
+    [ "$file" != user.cfg ] || { ! login ada@pve long-enough; ok "the file grants nothing"; }
+    on node1 sh -c "$(remedy "${command[@]}")"
+    same "$(digest "/etc/pve/$file")" "$before" "the printed command restores it"
+done

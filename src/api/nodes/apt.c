@@ -1,6 +1,5 @@
 #include "api/nodes/methods.h"
 #include "api/index.h"
-#include "base/text_lines.h"
 #include "sys/process.h"
 
 enum { APT_MS = 25000, DOWNLOAD_MS = 15 * 60 * 1000 };
@@ -36,7 +35,7 @@ run_apt(const char *const *argv, GError **error)
         q_prefix_error(error, "cannot list package updates: ");
         return NULL;
     }
-    return q_text_utf8(out);
+    return g_utf8_make_valid(out, -1);
 }
 
 /* (transfer full): the first group of @pattern in @text; "" without a match */
@@ -182,7 +181,7 @@ static const ApiParam download_params[] = {
 static void
 log_lines(ApiCall *call, const char *output)
 {
-    g_autofree char *text = q_text_utf8(output != NULL ? output : "");
+    g_autofree char *text = g_utf8_make_valid(output != NULL ? output : "", -1);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
 
     for (guint i = 0; lines[i] != NULL; i++) {

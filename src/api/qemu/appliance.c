@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
-#include "base/text_lines.h"
+#include "base/text_encoding.h"
 #include "guest/core/ovf.h"
 #include "guest/device/efi_keys.h"
 #include "ops/vm/create.h"
@@ -91,7 +91,8 @@ read_manifest(Appliance *appliance, GError **error)
     } else if (!q_run_ok(extract, NULL, &text, error)) {
         return false;
     }
-    g_autofree char *plain = text != NULL ? q_text_from(text, strlen(text)) : NULL;
+    g_autofree char *plain =
+        text != NULL ? q_text_decode(appliance->source.path, text, strlen(text), error) : NULL;
     appliance->machine = plain != NULL ? ovf_parse(plain, error) : NULL;
     return appliance->machine != NULL;
 }

@@ -7,7 +7,6 @@
 #include "api/files.h"
 #include "api/index.h"
 #include "api/storage/storage_priv.h"
-#include "base/text_lines.h"
 #include "guest/volume/release.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
@@ -420,7 +419,7 @@ file_name_of(const char *head, const char *url)
     }
     /* Clients use the name as a path. */
     g_strdelimit(name, "\\", '/');
-    return q_text_utf8(strrchr(name, '/') != NULL ? strrchr(name, '/') + 1 : name);
+    return g_utf8_make_valid(strrchr(name, '/') != NULL ? strrchr(name, '/') + 1 : name, -1);
 }
 
 static JsonNode *
@@ -435,7 +434,7 @@ metadata_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     /* Each redirect, and a proxy's response, comes first with a head of its own. */
-    g_autofree char *heads = q_text_utf8(out);
+    g_autofree char *heads = g_utf8_make_valid(out, -1);
     const char *last = g_strrstr(heads, "\nHTTP/");
     const char *head = last != NULL ? last + 1 : heads;
     g_autofree char *status = find_group("\\AHTTP/\\S+ (.*)", head);

@@ -1,7 +1,7 @@
 #include "cfs/client/client.h"
 #include "cfs/client/client_priv.h"
 #include <string.h>
-#include "base/text_lines.h"
+#include "cfs/client/text.h"
 
 /* The waiting calls that are more than one request, or give more than JSON. */
 
@@ -25,7 +25,7 @@ cfs_read(CfsClient *client, const char *path, uint64_t *version, size_t *length,
         *version = q_json_int(ok, "version", 0);
     }
     if (length == NULL) {
-        return q_text_from(data, size);
+        return cfs_text_decode(path, data, size, error);
     }
     char *content = g_malloc(size + 1);
     memcpy(content, size > 0 ? data : "", size);

@@ -7,12 +7,9 @@
 #include "base/text_lines.h"
 #include "cfs/client/datacenter_merge.h"
 #include "cfs/client/queries.h"
-#include "sys/file.h"
-#include "sys/paths.h"
+#include "cfs/client/text.h"
 
 /* One "key: value" a line; lines that we do not understand stay as they are. */
-
-enum { FILE_MAX_BYTES = 1024 * 1024 };
 
 static JsonNode *
 tag_list(const char *text)
@@ -92,12 +89,13 @@ static char **
 lines_of(const char *text)
 {
     char **lines = q_text_lines(text);
-    g_auto(GStrv) written = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_autoptr(GStringChunk) strings = g_string_chunk_new(1);
+    g_autofree char **written = q_text_split(strings, text);
 
-    for (int i = 0; lines[i] != NULL && written[i] != NULL; i++) {
-        if (written[i][0] == '#' && strchr(written[i], '\r') == NULL) {
+    for (int i = 0; lines[i] != NULL; i++) {
+        if (written[i][0] == '#') {
             g_free(lines[i]);
-            lines[i] = q_text_utf8(written[i]);
+            lines[i] = g_utf8_make_valid(written[i], -1);
         }
     }
     return lines;
@@ -334,7 +332,7 @@ datacenter_read_ha(CfsClient *cfs)
 char *
 datacenter_get_mounted(const char *key)
 {
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/" DATACENTER_FILE, FILE_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = cfs_read_mounted(DATACENTER_FILE, NULL);
 
     return datacenter_value(text, key);
 }

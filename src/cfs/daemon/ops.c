@@ -1,6 +1,9 @@
 #include "cfs/daemon/daemon.h"
 #include <string.h>
+#include "base/conversion_record.h"
+#include "base/text_encoding.h"
 #include "base/text_lines.h"
+#include "cfs/client/conversion.h"
 #include "cfs/host/history.h"
 #include "cfs/daemon/ops_priv.h"
 #include "cfs/daemon/version_keeper.h"
@@ -61,6 +64,22 @@ content_object(uint64_t version, int64_t mtime_s, const void *data, size_t lengt
     return ok;
 }
 
+/* Release 0.5.0 read other encodings. Returns: (transfer full) (nullable): @entry as UTF-8, if it
+ * is not, and the row "utf-8" of the conversion has yet to store that. */
+static GBytes *
+convert_if_pending(const CfsDaemon *daemon, const char *path, const TreeEntry *entry)
+{
+    const TreeEntry *record = tree_lookup(cfs_host_tree(daemon->host), CONVERSION_FILE);
+    gsize size = 0;
+    const char *data =
+        record != NULL && record->data != NULL ? g_bytes_get_data(record->data, &size) : NULL;
+    g_autofree char *done = q_text_from(data, size);
+    bool is_pending = replica_cluster_version(cfs_host_replica(daemon->host)) < FORMAT_VERSION
+                      || (record != NULL && !conversion_record_has(done, "utf-8"));
+
+    return is_pending ? q_text_convert_file(path, entry->data) : NULL;
+}
+
 static void
 op_get(CfsRequest *request, gpointer data)
 {
@@ -86,9 +105,15 @@ op_get(CfsRequest *request, gpointer data)
     } else if (entry->type != TREE_FILE) {
         cfs_op_refuse(request, Q_ERROR_INVALID, "'%s' is a directory", path);
     } else {
+        g_autoptr(GBytes) converted = convert_if_pending(daemon, path, entry);
         gsize length;
-        const void *bytes = g_bytes_get_data(entry->data, &length);
-        cfs_request_ok(request, content_object(entry->version, entry->mtime_s, bytes, length));
+        const void *bytes = g_bytes_get_data(converted != NULL ? converted : entry->data, &length);
+        JsonObject *ok = content_object(entry->version, entry->mtime_s, bytes, length);
+
+        if (converted != NULL) {
+            json_object_set_boolean_member(ok, "converted", TRUE);
+        }
+        cfs_request_ok(request, ok);
     }
 }
 
@@ -196,16 +221,16 @@ op_guests(CfsRequest *request, gpointer data)
             continue;
         }
         const void *content = g_bytes_get_data(guest->entry->data, &length);
-        g_autofree char *text = q_text_from(content, length);
+        /* D3: the volumes and addresses in a file of another encoding are still in use. */
+        g_autofree char *text = q_text_convert(content, length);
         if (containing != NULL && strcasestr(text, containing) == NULL) {
             continue;
         }
-        g_autofree char *valid = q_text_utf8(text);
         JsonObject *row = json_object_new();
         json_object_set_int_member(row, "vmid", guest->vmid);
         json_object_set_string_member(row, "node", guest->node);
         json_object_set_string_member(row, "type", tree_guest_type_name(guest->type));
-        json_object_set_string_member(row, "config", valid);
+        json_object_set_string_member(row, "config", text);
         json_array_add_object_element(rows, row);
         bytes += length + GUEST_ROW_BYTES;
     }

@@ -1,7 +1,9 @@
 #include "cfs/daemon/update_json.h"
 #include <string.h>
+#include "base/text_encoding.h"
 #include "cfs/client/client_priv.h"
 #include "cfs/host/guard.h"
+#include "sys/paths.h"
 
 enum { PARTS_MAX = 1024 }; /* conditions, or changes, of one update */
 
@@ -116,13 +118,34 @@ add_create(Build *build, JsonObject *change, GError **error)
     return true;
 }
 
+/* A reader has replaced the bytes that are not UTF-8 by U+FFFD, which a description escapes. */
+static bool
+check_no_loss(const Build *build, const char *path, GBytes *content, GError **error)
+{
+    const TreeEntry *entry = tree_lookup(cfs_host_tree(build->host), path);
+    gsize size;
+    const char *data = g_bytes_get_data(content, &size);
+
+    if (entry == NULL || entry->type != TREE_FILE || size == 0
+        || (memmem(data, size, "\xef\xbf\xbd", 3) == NULL
+            && memmem(data, size, "%EF%BF%BD", 9) == NULL)
+        || !g_utf8_validate_len(data, size, NULL)) {
+        return true;
+    }
+    g_autofree char *full = g_build_filename(Q_PVE_DIR, path, NULL);
+    data = g_bytes_get_data(entry->data, &size);
+    g_autofree char *fault = q_text_encoding_fault(full, data, size);
+    return fault == NULL || q_set_error(error, Q_ERROR_INVALID, "%s", fault);
+}
+
 static bool
 add_write(Build *build, JsonObject *change, GError **error)
 {
     const char *path = q_json_string(change, "write", "");
     g_autoptr(GBytes) content = cfs_request_bytes(build->request, change, error);
 
-    if (content == NULL || !need_path(path, error) || !guard_content(build, path, content, error)) {
+    if (content == NULL || !need_path(path, error) || !check_no_loss(build, path, content, error)
+        || !guard_content(build, path, content, error)) {
         return false;
     }
     update_write(build->update, path, content);

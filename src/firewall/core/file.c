@@ -5,8 +5,6 @@
 #include "firewall/core/options.h"
 #include "firewall/core/set.h"
 
-#define BOM "\xef\xbb\xbf"
-
 typedef struct {
     FwFile *file;
     FwSection *section; /* NULL before the first header and below a bad one */
@@ -234,7 +232,7 @@ set_code(GString *code, const char *line, size_t length)
     for (size_t i = 0; i < length; i++) {
         ascii = ascii && (line[i] & 0x80) == 0;
     }
-    if (!ascii) { /* no-break and zero-width spaces, other encodings */
+    if (!ascii) { /* no-break and zero-width spaces */
         g_autofree char *part = g_strdup_printf("%.*s\n", (int)length, line);
         plain = q_text_lines(part);
         line = plain[0];
@@ -259,7 +257,7 @@ set_code(GString *code, const char *line, size_t length)
 static const char *
 keep_comment(FwFile *file, const char *text)
 {
-    g_autofree char *comment = g_strstrip(q_text_utf8(text));
+    g_autofree char *comment = g_strstrip(g_utf8_make_valid(text, -1));
 
     return *comment != '\0' ? keep(file, comment) : NULL;
 }
@@ -340,18 +338,11 @@ index_items(FwFile *file)
 static void
 split_lines(FwFile *file, const char *text)
 {
-    file->has_bom = g_str_has_prefix(text, BOM);
-    file->has_crlf = strstr(text, "\r\n") != NULL;
-    file->buffer = g_strdup(text + (file->has_bom ? strlen(BOM) : 0));
-    file->lines = g_ptr_array_new();
+    g_autofree char **lines = q_text_split(file->strings, text);
 
-    const char *separator = strchr(text, '\n') != NULL ? "\n" : "\r";
-    for (char *line = file->buffer; *line != '\0';) {
-        g_ptr_array_add(file->lines, line);
-        line += strcspn(line, separator);
-        if (*line != '\0') {
-            *line++ = '\0';
-        }
+    file->lines = g_ptr_array_new();
+    for (char **line = lines; *line != NULL && (line[1] != NULL || **line != '\0'); line++) {
+        g_ptr_array_add(file->lines, *line);
     }
 }
 
@@ -402,7 +393,6 @@ file_clear(gpointer data)
     g_array_unref(file->ignored);
     g_ptr_array_unref(file->lines);
     g_string_chunk_free(file->strings);
-    g_free(file->buffer);
 }
 
 FwFile *

@@ -1,5 +1,6 @@
 #include "firewall/core/inputs.h"
 #include <string.h>
+#include "base/text_lines.h"
 #include "firewall/core/file.h"
 #include "firewall/core/names.h"
 
@@ -246,10 +247,8 @@ fw_inputs_set_held(FwInputs *inputs, const char *path, const char *reason)
 bool
 fw_text_is_blank(const char *text)
 {
-    if (text != NULL && g_str_has_prefix(text, "\xef\xbb\xbf")) {
-        text += 3;
-    }
-    return text == NULL || text[strspn(text, " \t\r\n")] == '\0';
+    text = text != NULL ? q_text_skip_mark(text) : "";
+    return text[strspn(text, " \t\r\n")] == '\0';
 }
 
 /* The NICs are sorted by VMID and index. Returns: the position at which this one is or belongs */

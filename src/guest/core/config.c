@@ -1,6 +1,6 @@
 #include "guest/core/config_priv.h"
 #include "base/sorted.h"
-#include "base/text_lines.h"
+#include "base/text_encoding.h"
 
 /* ------------------------------------------------------------------ texts */
 
@@ -41,7 +41,8 @@ guest_decode_text(const char *text)
         }
     }
     g_autofree char *plain = g_string_free(out, FALSE);
-    return q_text_utf8(plain);
+    return q_text_convert(plain,
+                          strlen(plain)); /* other programs have stored "%FC" for an umlaut */
 }
 
 char *

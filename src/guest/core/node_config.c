@@ -43,8 +43,7 @@ node_config_description(const char *text)
     if (encoded->len <= 1) {
         return NULL;
     }
-    g_autofree char *decoded = guest_decode_text(g_string_truncate(encoded, encoded->len - 1)->str);
-    return q_text_utf8(decoded);
+    return guest_decode_text(g_string_truncate(encoded, encoded->len - 1)->str);
 }
 
 static void

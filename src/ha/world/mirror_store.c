@@ -2,6 +2,7 @@
 #include "base/presence.h"
 #include "base/datacenter_cfg.h"
 #include "base/datacenter_good.h"
+#include "cfs/client/text.h"
 #include "guest/node/steward.h"
 #include "ha/core/model/status.h"
 #include "ha/world/mirror_priv.h"
@@ -48,7 +49,8 @@ take_file(HaMirror *mirror, const char *path, JsonObject *ok)
         }
         return;
     }
-    if (old != NULL && old->version == version) {
+    /* D9: a file in another encoding keeps its last good version, on which no commit succeeds. */
+    if (old != NULL && (old->version == version || !cfs_response_is_readable(ok))) {
         return;
     }
     HaFile *file = g_new0(HaFile, 1);

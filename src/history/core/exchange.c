@@ -188,7 +188,7 @@ serve_get(const HistoryExchange *exchange, QReader *reader, GByteArray *response
         const HistoryVersion *version = history_log_find(exchange->log, key, q_get_var(reader));
         g_autoptr(GBytes) content = NULL;
 
-        history_log_content(exchange->log, version, &content, NULL);
+        history_log_stored(exchange->log, version, &content, NULL);
         if (content == NULL || offset >= g_bytes_get_size(content)) {
             q_put_data(response, "", 0);
         } else {

@@ -1,5 +1,6 @@
 #include "history/core/log.h"
 #include "base/sorted.h"
+#include "base/text_encoding.h"
 #include "history/core/files.h"
 
 enum { SAVE_S = 2 };
@@ -81,8 +82,8 @@ history_log_versions(const HistoryLog *log)
 }
 
 bool
-history_log_content(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
-                    GError **error)
+history_log_stored(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
+                   GError **error)
 {
     if (!history_version_exists(version)) {
         *content = NULL;
@@ -92,6 +93,21 @@ history_log_content(const HistoryLog *log, const HistoryVersion *version, GBytes
                : version->content != NULL ? g_bytes_ref(version->content)
                                           : log->load(version, log->load_data, error);
     return *content != NULL;
+}
+
+bool
+history_log_content(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
+                    GError **error)
+{
+    if (!history_log_stored(log, version, content, error)) {
+        return false;
+    }
+    GBytes *converted = *content != NULL ? q_text_convert_file(version->path, *content) : NULL;
+    if (converted != NULL) {
+        g_bytes_unref(*content);
+        *content = converted;
+    }
+    return true;
 }
 
 static bool

@@ -30,7 +30,10 @@ history_log_versions(const HistoryLog *log); /* (transfer container): by key and
  */
 bool history_log_lacks(const HistoryLog *log, const char *key, uint64_t revision);
 
-/** history_log_content: @version: (nullable). @content: (out) (transfer full): NULL if absent */
+/** history_log_stored: @version: (nullable). @content: (out) (transfer full): NULL if absent */
+bool history_log_stored(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
+                        GError **error);
+/** history_log_content: the same, with a text file in another encoding converted to UTF-8 */
 bool history_log_content(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
                          GError **error);
 

@@ -262,7 +262,7 @@ rewrite(HistoryStore *store, GError **error)
         g_autoptr(GBytes) content = NULL;
 
         /* A damaged content is left out, and fetched again after the next start. */
-        history_log_content(store->log, all->pdata[i], &content, NULL);
+        history_log_stored(store->log, all->pdata[i], &content, NULL);
         written = write_record(fd, &end, all->pdata[i], content);
         ends[i] = end;
     }

@@ -322,33 +322,19 @@ is_continued(const char *line, bool is_first)
            && !(is_first && line[strspn(line, BLANKS)] == '#');
 }
 
-/* (transfer full): the physical lines, without a byte order mark and carriage returns */
-static char **
-physical_lines(const char *text)
-{
-    g_autofree char *plain = q_text_from(text, strlen(text));
-    char **lines = g_strsplit(plain, strchr(plain, '\n') != NULL ? "\n" : "\r", -1);
-    guint count = g_strv_length(lines);
-
-    if (count > 0 && *lines[count - 1] == '\0') { /* behind the last newline */
-        g_clear_pointer(&lines[count - 1], g_free);
-    }
-    for (char **line = lines; *line != NULL; line++) {
-        for (size_t end = strlen(*line); end > 0 && (*line)[end - 1] == '\r'; end--) {
-            (*line)[end - 1] = '\0';
-        }
-    }
-    return lines;
-}
-
 Interfaces *
 interfaces_parse(const char *text)
 {
     Interfaces *file = g_new0(Interfaces, 1);
-    g_auto(GStrv) lines = physical_lines(text != NULL ? text : "");
+    g_autoptr(GStringChunk) strings = g_string_chunk_new(1);
+    g_autofree char **lines = q_text_split(strings, text);
+    guint count = g_strv_length(lines);
     g_autoptr(GPtrArray) pending = g_ptr_array_new();
     Reader reader = { .file = file, .pending = pending };
 
+    if (count > 0 && *lines[count - 1] == '\0') {
+        lines[count - 1] = NULL; /* behind the last newline */
+    }
     file->blocks = g_ptr_array_new_with_free_func(block_free);
     file->stanzas =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_ptr_array_unref);

@@ -7,6 +7,7 @@
 #include "ops/conversion/options.h"
 #include "guest/core/confine_rule.h"
 #include "ops/conversion/confine.h"
+#include "ops/conversion/encoding.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */
@@ -14,6 +15,7 @@ typedef struct {
 } ConversionRow;
 
 static const ConversionRow rows[] = {
+    { "utf-8", conversion_encoding }, /* first, because the others read the files */
     { "pve-compat", conversion_remove_compat },
     { GUEST_CONFINE_CONVERSION, conversion_confine },
     { "disk-lists", conversion_list_disks },

@@ -1,7 +1,6 @@
 #include "ops/update/package.h"
 #include <stdio.h>
 #include <string.h>
-#include "base/text_lines.h"
 #include "ops/update/package_store.h"
 #include "sys/file.h"
 #include "sys/space.h"
@@ -28,7 +27,8 @@ read_output(const char *const *argv, GError **error)
 {
     g_autofree char *out = NULL;
 
-    return q_run_ok(argv, &tool_options, &out, error) ? g_strstrip(q_text_utf8(out)) : NULL;
+    return q_run_ok(argv, &tool_options, &out, error) ? g_strstrip(g_utf8_make_valid(out, -1))
+                                                      : NULL;
 }
 
 static char *
@@ -161,7 +161,7 @@ check_version(const Check *check, GError **error)
 static char *
 join_matches(const char *pattern, const char *text)
 {
-    g_autofree char *valid = q_text_utf8(text);
+    g_autofree char *valid = g_utf8_make_valid(text, -1);
     g_autoptr(GRegex) regex = g_regex_new(pattern, G_REGEX_MULTILINE, 0, NULL);
     g_autoptr(GMatchInfo) match = NULL;
     GString *all = g_string_new(NULL);

@@ -139,7 +139,7 @@ test_strange_lines(void)
 static void
 test_as_saved(void)
 {
-    static const char text[] = "\xef\xbb\xbf# staff\r\nuser: ada@pve :1 : 0:J\xf6rg::::\r\n"
+    static const char text[] = "\xef\xbb\xbf# staff\r\nuser: ada@pve :1 : 0:Jörg::::\r\n"
                                "role:Ops:VM.Audit, VM.OfTomorrow:\r\nacl:1: /vms :ada@pve:Ops:\r\n"
                                "user:bob@pve:1:2030-12-31:::::\r\nuser:eve@pve:maybe:0:::::\r\n";
     static const char *const audit[] = { "VM.Audit", NULL };

@@ -1,5 +1,7 @@
 #include "base/text_lines.h"
 #include <string.h>
+#include "base/error.h"
+#include "base/text_encoding.h"
 
 /* As editors, web pages and Windows leave a line, and what it says. */
 static void
@@ -13,8 +15,7 @@ test_lines(void)
         { "\xef\xbb\xbfname: web", "name: web" },
         { "\xc2\xa0\tpath\xc2\xa0/mnt\xc2\xa0", " \tpath /mnt" },
         { "pa\xe2\x80\x8bth /mnt", "path /mnt" },
-        { "comment B\xfcro \x80 5", "comment Büro € 5" },
-        { "comment Büro B\xfcro", "comment Büro Büro" },
+        { "comment Büro B\xfcro", "comment Büro B\ufffdro" },
         { "#10\xc2\xa0€", "#10\xc2\xa0€" }, /* people's text stays */
         { "\xef\xbb\xbf# a\xc2\xa0"
           "b",
@@ -31,27 +32,56 @@ test_lines(void)
     g_assert_cmpuint(g_strv_length(none), ==, 0);
 }
 
-static void
-test_utf16(void)
-{
-    static const char little[] = "\xff\xfe"
-                                 "d\0i\0\xfc\0",
-                      big[] = "\xfe\xff"
-                              "\0d\0i\0\xfc";
-    g_autofree char *a = q_text_from(little, 8), *b = q_text_from(big, 8);
-    g_autofree char *plain = q_text_from("\xef\xbb\xbf"
-                                         "dir",
-                                         6),
-                    *none = q_text_from(NULL, 0);
-    g_autofree char *holes = q_text_from("a\0b", 3);
-    g_autofree char *odd = q_text_from(little, 5);
+#define BYTES(text) text, sizeof text - 1
 
-    g_assert_cmpstr(a, ==, "diü");
-    g_assert_cmpstr(b, ==, "diü");
-    g_assert_cmpstr(plain, ==, "dir");
-    g_assert_cmpstr(none, ==, "");
-    g_assert_cmpstr(odd, ==, "d");
-    g_assert_cmpstr(holes, ==, "ab");
+static void
+test_encodings(void)
+{
+    static const struct {
+        const char *data;
+        size_t size;
+        const char *decoded, *remedy, *converted;
+    } cases[] = {
+        /* clang-format off */
+        { BYTES(""),                       "",                   NULL,        "" },
+        { BYTES("\xef\xbb\xbfü\r\n"),      "ü\r\n",              NULL,        "\xef\xbb\xbfü\r\n" },
+        { BYTES("\xff\xfe#\0i\0\xfc\0"),   NULL,                 "UTF-16 ",   "#iü" },
+        { BYTES("\xfe\xff\0#\0i\0\xfc\0"), NULL,                 "UTF-16 ",   "#iü" },
+        { BYTES("#\0i\0"),                 NULL,                 "UTF-16LE ", "#i" },
+        { BYTES("x\n# \0y"),               NULL,                 "tr -d",     "x\n# y" },
+        { BYTES("ü\npath /\xfc\x80\x81"),  NULL,                 "line 2",    "ü\npath /ü€\xc2\x81" },
+        { BYTES("#\xfc\xfc\nx\xfc"),       NULL,                 "line 1",    "#üü\nxü" },
+        { BYTES("x#\xfc"),                 NULL,                 "1252",      "x#ü" },
+        { BYTES("x # \xfc\ny"),            "x # \ufffd\ny",      "1252",      "x # ü\ny" },
+        { BYTES("\tcomment \xfc"),         "\tcomment \ufffd",   "1252",      "\tcomment ü" },
+        /* clang-format on */
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GError) error = NULL;
+        g_autofree char *decoded = q_text_decode("/f", cases[i].data, cases[i].size, &error);
+        g_autofree char *fault = q_text_encoding_fault("/f", cases[i].data, cases[i].size);
+        g_autofree char *converted = q_text_convert(cases[i].data, cases[i].size);
+
+        g_test_message("%zu: %s", i, fault != NULL ? fault : "");
+        g_assert_cmpstr(decoded, ==, cases[i].decoded);
+        g_assert_true(decoded != NULL || g_error_matches(error, Q_ERROR, Q_ERROR_INVALID));
+        g_assert_true(cases[i].remedy != NULL ? strstr(fault, cases[i].remedy) != NULL
+                                              : fault == NULL);
+        g_assert_cmpstr(converted, ==, cases[i].converted);
+    }
+}
+
+static void
+test_converted_files(void)
+{
+    g_autoptr(GBytes) latin = g_bytes_new_static(BYTES("p\xfc"));
+    g_autoptr(GBytes) config = q_text_convert_file("nodes/a/config", latin);
+
+    g_assert_cmpmem(g_bytes_get_data(config, NULL), g_bytes_get_size(config), "pü", 3);
+    g_assert_null(q_text_convert_file("user.cfg", config));
+    g_assert_null(q_text_convert_file("priv/storage/nas.pw", latin));
+    g_assert_null(q_text_convert_file("priv/authkey.key", latin));
 }
 
 static void
@@ -73,7 +103,8 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/text-lines/lines", test_lines);
-    g_test_add_func("/text-lines/utf16", test_utf16);
+    g_test_add_func("/text-lines/encodings", test_encodings);
+    g_test_add_func("/text-lines/converted-files", test_converted_files);
     g_test_add_func("/text-lines/options", test_options);
     return g_test_run();
 }

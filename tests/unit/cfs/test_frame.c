@@ -203,7 +203,7 @@ test_content(void)
     cfs_json_set_bytes(holder, "user:j\xf6rg@pve:", 14);
     g_autofree char *text = cfs_json_content(holder), *none = cfs_json_content(empty);
     g_assert_null(q_json_string(holder, "text", NULL));
-    g_assert_cmpstr(text, ==, "user:j\xf6rg@pve:");
+    g_assert_cmpstr(text, ==, "user:j\ufffdrg@pve:");
     g_assert_cmpstr(none, ==, "");
 }
 

@@ -84,11 +84,11 @@ test_description(void)
     g_assert_cmpstr(injected, ==, "#a\n#[evil]\n#lock%3A x\ncores: 1\n");
 }
 
-/* As an editor of Latin-1 leaves them, and as programs escape them. */
+/* As an editor writes them, and as programs escape them. */
 static void
 test_latin1(void)
 {
-    g_autoptr(GuestConfig) config = guest_config_parse("#B\xfcro\n#B%FCro\n#B%C3%BCro\n");
+    g_autoptr(GuestConfig) config = guest_config_parse("#Büro\n#B%FCro\n#B%C3%BCro\n");
 
     g_assert_cmpstr(guest_get(guest_config_main(config), "description"), ==, "Büro\nBüro\nBüro");
 }

@@ -36,7 +36,7 @@ test_files(void)
     static const struct {
         const char *file, *text, *from_0_1, *from_0_2;
     } cases[] = {
-        { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "", "" },
+        { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "encoding", "encoding" },
         { VM, "cpu: custom-a\nefidisk0: a:b\n", "efi", "efi" },
         { VM, "cores: 2 # note\nhostpci0: 01:00,x-vga=1\nscsi0: /dev/sdb\n", "comments gpu root-options", "" },
         { VM, "scsi0: a:1/vm-1-disk-0.qcow2,shared=1\nscsi1: a:1/vm-1-disk-0.qcow2,shared=1\n", "two-writers", "two-writers" },

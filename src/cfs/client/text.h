@@ -1,0 +1,14 @@
+#pragma once
+#include "cfs/client/client.h"
+
+/* Files of /etc/pve as text (base/text_encoding.h). */
+
+/** cfs_text_decode: (transfer full): q_text_decode() for the file @name of /etc/pve. It warns once
+ *  of a file that is readable although a comment is not UTF-8. */
+char *cfs_text_decode(const char *name, const void *data, size_t size, GError **error);
+
+/** cfs_read_mounted: (transfer full): cfs_read() without a client, through the mount */
+char *cfs_read_mounted(const char *name, GError **error);
+
+/** cfs_response_is_readable: q_text_is_readable() for @ok, the response to a "get" */
+[[nodiscard]] bool cfs_response_is_readable(JsonObject *ok);
