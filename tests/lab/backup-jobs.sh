@@ -32,7 +32,7 @@ within 60 is_unlocked node1 100 && n qm start 100 > /dev/null
 
 # --- the scratch image ------------------------------------------------------------------------------
 scratch_kib() {
-    n sh -c 'find /proc/$(cat /run/qemu-server/100.pid)/fd -lname "*.scratch*" | xargs stat -L -c %b' | awk '{ sum += $1 } END { print int(sum / 2) }'
+    n sh -c 'find /proc/$(cat /run/qemu-server/100.pid)/fd -lname "*.scratch*" | xargs stat -L -c "%b %i"' | sort -uk 2 | awk '{ sum += $1 } END { print int(sum / 2) }'
 }
 overwrite() { monitor node1 100 "qemu-io -d $1 \"write -q -P 9 0 40M\""; }
 n bash -o pipefail -c 'cd "$0"; vzdump 100 --stdout 2> log | {

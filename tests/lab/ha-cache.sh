@@ -8,7 +8,7 @@ id=760
 cached_disks() { # NODE: how many of the VM's files on shared storage are open without O_DIRECT, and how many are open
     # shellcheck disable=SC2016 # for the node
     on "$1" sh -c 'pid=$(cat "/var/run/qemu-server/$0.pid") cached=0 open=0
-        for fd in $(find "/proc/$pid/fd" -lname "/mnt/shared/*" -printf "%f\n"); do
+        for fd in $(find "/proc/$pid/fd" -lname "/mnt/shared/*" -printf "%f %l\n" | sort -uk 2 | cut -d " " -f 1); do
             open=$((open + 1))
             [ $(($(sed -n "s/^flags:\t//p" "/proc/$pid/fdinfo/$fd") & 040000)) != 0 ] || cached=$((cached + 1))
         done

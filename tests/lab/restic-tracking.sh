@@ -18,7 +18,7 @@ create() { # VMID STORAGE [OPTION...]
 }
 both="scsi0: incremental*scsi1: incremental"
 scratch_kib() { n sh -c 'for fd in /proc/$(cat /run/qemu-server/$0.pid)/fd/*; do
-    case $(readlink $fd) in *.scratch*) du -kL $fd; esac; done' "$1" | awk '{ sum += $1 } END { print sum + 0 }'; }
+    case $(readlink $fd) in *.scratch*) stat -L -c "%b %i" $fd; esac; done' "$1" | sort -uk 2 | awk '{ sum += $1 } END { print int(sum / 2) }'; }
 
 running() {
     create 100 shared || return
