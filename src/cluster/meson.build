@@ -8,13 +8,13 @@ pure += cluster_conf
 cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [base_dep])
 
 # The host's files of its membership: cfsd and the commands.
-cluster_file = static_library('cluster-file', 'corosync_file.c', 'host_id.c', 'join_state.c',
+cluster_file = static_library('cluster-file', 'corosync_file.c', 'corosync_key.c', 'host_id.c', 'join_state.c',
   dependencies: [sys_dep, cluster_conf_dep])
 cluster_file_dep = declare_dependency(link_with: cluster_file, dependencies: [sys_dep, cluster_conf_dep])
 
 # Keys and certificates: only who makes or checks them should load GnuTLS.
 cluster_pki_deps = [sys_dep, dependency('gnutls')]
-cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_info.c', 'pki_verify.c',
+cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_constraints.c', 'pki_info.c', 'pki_verify.c',
   'peer_listener.c', 'peer_stream.c', 'seal.c', 'tunnel_bypass.c', dependencies: cluster_pki_deps)
 cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: cluster_pki_deps)
 
@@ -39,6 +39,6 @@ cluster_deps = [sys_dep, cluster_file_dep, cluster_conf_dep, cluster_pki_dep, cl
   dependency('libquorum'), dependency('libcmap'), dependency('libcfg'),
   dependency('libcorosync_common')]
 cluster = static_library('cluster',
-  'corosync_key.c', 'host_address.c', 'join_client.c', 'join_token.c', 'probe.c', 'quorum_status.c', 'quorum_text.c',
+  'host_address.c', 'join_client.c', 'join_token.c', 'probe.c', 'quorum_status.c', 'quorum_text.c',
   dependencies: cluster_deps)
 cluster_dep = declare_dependency(link_with: cluster, dependencies: cluster_deps)

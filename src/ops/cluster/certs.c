@@ -1,9 +1,12 @@
 #include "ops/cluster/certs.h"
 #include <string.h>
 #include "ops/cluster/tree.h"
+#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
+#include "cluster/pki_constraints.h"
+#include "cluster/pki_verify.h"
 #include "sys/clock.h"
 
 #define CA_CERT "pve-root-ca.pem"
@@ -13,7 +16,10 @@
 #define WWW_KEY "pve-www.key"
 #define CERT_BEGIN "-----BEGIN CERTIFICATE-----"
 
-enum { TRIES = 5 };
+enum { TRIES = 20 }; /* after an upgrade, all nodes change the CA at once */
+
+/* A node of an earlier release would not add its new name to the constraints. */
+constexpr int CONSTRAINTS_CLUSTER_VERSION = 6;
 
 typedef struct {
     CfsClient *cfs;
@@ -223,6 +229,74 @@ node_addresses(const Certs *certs)
     return g_strv_builder_end(builder);
 }
 
+char *
+cluster_certs_constrain_ca(CfsClient *cfs, const char *ca, const char *ca_key,
+                           const char *const *more, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", error);
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+
+    if (nodes == NULL)
+        return NULL;
+    for (guint i = 0; i < nodes->len; i++) {
+        const CfsEntry *node = nodes->pdata[i];
+        g_autofree char *path = g_strdup_printf("nodes/%s/pve-ssl.pem", node->name);
+        g_autofree char *cert =
+            node->is_dir ? cfs_read_or_empty(cfs, path, NULL, error) : g_strdup("");
+
+        if (cert == NULL)
+            return NULL;
+        g_autoptr(PkiInfo) info = pki_info(cert, NULL);
+        if (info != NULL)
+            g_strv_builder_addv(builder, (const char **)info->names);
+    }
+    if (more != NULL)
+        g_strv_builder_addv(builder, (const char **)more);
+    g_auto(GStrv) names = g_strv_builder_end(builder);
+    return pki_ca_constrain(ca, ca_key, (const char *const *)names, error);
+}
+
+/* Returns: (transfer full): the names and numeric addresses of this node's next certificate */
+static char **
+own_names(const Certs *certs)
+{
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    g_autofree char *fqdn = host_fqdn(certs->node);
+    g_auto(GStrv) addresses = node_addresses(certs);
+
+    g_strv_builder_add_many(builder, certs->node, fqdn, NULL);
+    for (char **address = addresses; *address != NULL; address++)
+        if (host_address_is_numeric(*address))
+            g_strv_builder_add(builder, *address);
+    return g_strv_builder_end(builder);
+}
+
+static bool
+ensure_ca_names(const Certs *certs, bool *again, GError **error)
+{
+    uint64_t version;
+    g_autofree char *ca = cfs_read(certs->cfs, CA_CERT, &version, NULL, error);
+    g_auto(GStrv) names = own_names(certs);
+
+    if (ca == NULL || !pki_ca_needs_names(ca, (const char *const *)names)
+        || !cluster_version_at_least(certs->cfs, CONSTRAINTS_CLUSTER_VERSION))
+        return ca != NULL;
+    g_autofree char *ca_key = cfs_read(certs->cfs, CA_KEY, NULL, NULL, error);
+    g_autofree char *first =
+        ca_key != NULL
+            ? cluster_certs_constrain_ca(certs->cfs, ca, ca_key, (const char *const *)names, error)
+            : NULL;
+    if (first == NULL)
+        return false;
+    g_autofree char *replaced = first_certificates(ca, 1, NULL);
+    g_autofree char *others = first_certificates(ca, G_MAXINT, replaced);
+    g_autofree char *text = g_strconcat(first, others, NULL);
+    CfsTxn *txn = cfs_txn_new();
+    cfs_txn_if_version(txn, CA_CERT, version);
+    cfs_txn_write(txn, CA_CERT, text);
+    return commit(certs, txn, again, error);
+}
+
 /* A node that boots without quorum may not see the last write, and needs its key to fetch a missed
  * corosync.conf. So the certificate follows in a write of its own. */
 static bool
@@ -292,8 +366,8 @@ cluster_certs_ensure(CfsClient *cfs, const char *node, const ClusterCertsOptions
                      GError **error)
 {
     static bool (*const steps[])(const Certs *, bool *,
-                                 GError **) = { ensure_dirs, ensure_ca, ensure_ticket_keys,
-                                                ensure_www_key, ensure_node_cert };
+                                 GError **) = { ensure_dirs,    ensure_ca,       ensure_ticket_keys,
+                                                ensure_www_key, ensure_ca_names, ensure_node_cert };
     static const ClusterCertsOptions none = { 0 };
     Certs certs = { cfs, node, options != NULL ? options : &none };
 
@@ -400,6 +474,8 @@ replace_node_cert(CfsClient *cfs, CfsTxn *txn, const char *node, bool is_member,
     g_autofree char *cert = key != NULL ? reissue(info, node, ca, ca_key, key, error) : NULL;
     if (cert == NULL)
         return false;
+    if (!pki_verify_node(cert, ca, NULL, q_clock_wall_s()))
+        return q_set_error(error, Q_ERROR_CONFLICT, "node '%s' has a new name or address", node);
     cfs_txn_write(txn, key_path, key);
     cfs_txn_write(txn, cert_path, cert);
     return true;

@@ -41,3 +41,8 @@ bool cluster_certs_trust_ca(CfsClient *cfs, CfsTxn *txn, const char *ca, GError 
 bool cluster_certs_change_ca(CfsClient *cfs, CfsTxn *txn, const CorosyncConf *conf, const char *ca,
                              const char *ca_key, GError **error);
 bool cluster_certs_revoke_old_cas(CfsClient *cfs, CfsTxn *txn, GError **error);
+
+/** cluster_certs_constrain_ca: pki_ca_constrain() for the names in all nodes' certificates, and for
+ *  @more (nullable) */
+char *cluster_certs_constrain_ca(CfsClient *cfs, const char *ca, const char *ca_key,
+                                 const char *const *more, GError **error);

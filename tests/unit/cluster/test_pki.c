@@ -1,5 +1,7 @@
 #include "cluster/pki.h"
 #include <string.h>
+#include "cluster/pki_constraints.h"
+#include "cluster/pki_verify.h"
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 
@@ -175,6 +177,44 @@ test_fingerprint(void)
     g_assert_false(pki_fingerprint_same(print, bare));
 }
 
+static bool
+accepts(const char *authority, const char *node, const char *fqdn, const char *address)
+{
+    const char *const one[] = { address, NULL };
+    g_autofree char *cert = make(ca, &(PkiSubject){ node, fqdn, one }, NOW);
+
+    return pki_verify_node(cert, authority, node, NOW);
+}
+
+static void
+test_constraints(void)
+{
+    static const char *const first[] = { "n1", "n1.example.org", "192.0.2.1", NULL };
+    static const char *const renamed[] = { "n2", "n2.example.net", "2001:db8::2", NULL };
+    g_autofree char *narrow = pki_ca_constrain(ca, ca_key, first, NULL);
+    g_autofree char *wider = pki_ca_constrain(narrow, ca_key, renamed, NULL);
+
+    g_assert_true(pki_ca_needs_names(ca, first));
+    g_assert_false(pki_ca_needs_names(narrow, first));
+    g_assert_true(pki_ca_needs_names(narrow, renamed));
+    g_assert_false(pki_ca_needs_names(wider, first) || pki_ca_needs_names(wider, renamed));
+    g_assert_null(pki_ca_complaint(wider, ca_key, NOW));
+
+    g_assert_true(accepts(ca, "n1", "www.example.org", "198.51.100.1"));
+    g_assert_true(accepts(narrow, "n1", "n1.example.org", "192.0.2.1"));
+    g_assert_true(accepts(narrow, "n1", NULL, "172.16.9.9"));
+    g_assert_false(accepts(narrow, "n1", "www.example.org", NULL));
+    g_assert_false(accepts(narrow, "n1", NULL, "192.0.2.2"));
+    g_assert_false(accepts(narrow, "n1", NULL, "2001:db8::2"));
+    g_assert_false(accepts(narrow, "n2", NULL, NULL));
+    g_assert_true(accepts(wider, "n2", "n2.example.net", "2001:db8::2"));
+    g_assert_true(accepts(wider, "n1", "n1.example.org", "192.0.2.1"));
+
+    /* Another CA has signed it, so a new signature with its own key would break the chain. */
+    g_autofree char *not_a_root = make(ca, &subject, NOW);
+    g_assert_false(pki_ca_needs_names(not_a_root, first));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -185,6 +225,7 @@ main(int argc, char **argv)
     g_test_add_func("/cluster/pki/complaints", test_complaints);
     g_test_add_func("/cluster/pki/ca-end", test_ca_end);
     g_test_add_func("/cluster/pki/fingerprint", test_fingerprint);
+    g_test_add_func("/cluster/pki/constraints", test_constraints);
     int status = g_test_run();
     g_free(ca_key);
     g_free(node_key);
