@@ -1,9 +1,13 @@
 #include "cluster/corosync_key.h"
 #include <sys/random.h>
-#include "sys/file.h"
+#include <unistd.h>
+#include "sys/process.h"
 
 enum { KEY_MIN_BYTES = 128, KEY_MAX_BYTES = 4096 }; /* corosync-keygen(8) */
 
+enum { LOCK_MS = 10000, RELOAD_MS = 30000 };
+
+#define LOCK_FILE "/var/lock/pvecm-key.lock"
 #define ID_PURPOSE "quorate key id"
 
 /* No byte is zero: a join sends the key as a JSON string, one character for each byte. */
@@ -69,4 +73,51 @@ corosync_key_decode(const char *base64, GError **error)
         return NULL;
     }
     return g_bytes_new(key, length);
+}
+
+QFileLock *
+corosync_key_lock(GError **error)
+{
+    return q_file_lock(LOCK_FILE, LOCK_MS, error);
+}
+
+bool
+corosync_key_install(GError **error)
+{
+    g_autoptr(GBytes) staged = corosync_key_read(COROSYNC_STAGED_KEY_FILE, error);
+    g_autoptr(GBytes) present = corosync_key_read(COROSYNC_KEY_FILE, NULL);
+
+    if (staged == NULL) {
+        return false;
+    }
+    if (present != NULL && g_bytes_equal(present, staged)) {
+        return true;
+    }
+    return (present == NULL || corosync_key_write(COROSYNC_PREVIOUS_KEY_FILE, present, error))
+           && corosync_key_write(COROSYNC_KEY_FILE, staged, error);
+}
+
+bool
+corosync_key_discard(const char *id, GError **error)
+{
+    g_autofree char *staged_id = corosync_key_file_id(COROSYNC_STAGED_KEY_FILE);
+    g_autofree char *installed_id = corosync_key_file_id(COROSYNC_KEY_FILE);
+
+    if (g_str_equal(staged_id, id)) {
+        unlink(COROSYNC_STAGED_KEY_FILE);
+    }
+    if (!g_str_equal(installed_id, id)) {
+        return true;
+    }
+    g_autoptr(GBytes) previous = corosync_key_read(COROSYNC_PREVIOUS_KEY_FILE, error);
+    return previous != NULL && corosync_key_write(COROSYNC_KEY_FILE, previous, error);
+}
+
+bool
+corosync_key_reload(GError **error)
+{
+    const char *argv[] = { "corosync-cfgtool", "-R", NULL };
+
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, error)
+           || q_prefix_error(error, "Corosync did not load its new key: ");
 }

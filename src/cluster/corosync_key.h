@@ -1,6 +1,7 @@
 #pragma once
 #include "base/error.h"
 #include "cluster/cluster_paths.h"
+#include "sys/file.h"
 
 /* The files of Corosync's key on this node. Corosync reads COROSYNC_KEY_FILE at each start and
  * reload. The other two exist only during a key rotation. */
@@ -18,3 +19,15 @@ char *corosync_key_file_id(const char *path); /* (transfer full): "" if it canno
 char *corosync_key_encode(GBytes *key); /* (transfer full): base64 */
 /** corosync_key_decode: Errors: Q_ERROR_INVALID if Corosync would not accept its length */
 GBytes *corosync_key_decode(const char *base64, GError **error);
+
+/** corosync_key_lock: for any change of these files */
+QFileLock *corosync_key_lock(GError **error);
+
+/** corosync_key_install: the staged key becomes Corosync's, and that the previous one. */
+[[nodiscard]] bool corosync_key_install(GError **error);
+
+/** corosync_key_discard: deletes the key @id. If it is installed, the previous key returns. */
+[[nodiscard]] bool corosync_key_discard(const char *id, GError **error);
+
+/** corosync_key_reload: every node in this node's ring changes to the key that it has installed. */
+[[nodiscard]] bool corosync_key_reload(GError **error);

@@ -61,7 +61,6 @@ join_state_load(JoinState *state, GError **error)
     state->had_corosync = q_json_bool(file, "had-corosync", false);
     state->may_replace = q_json_bool(file, "may-replace", false);
     state->leaves = q_json_bool(file, "leaves", false);
-    state->rotates_keys = q_json_bool(file, "rotates-keys", false);
     return true;
 }
 
@@ -80,7 +79,6 @@ join_state_enter(JoinState *state, JoinStep step, GError **error)
     json_object_set_boolean_member(file, "had-corosync", state->had_corosync);
     json_object_set_boolean_member(file, "may-replace", state->may_replace);
     json_object_set_boolean_member(file, "leaves", state->leaves);
-    json_object_set_boolean_member(file, "rotates-keys", state->rotates_keys);
     q_json_set_optional(file, "origin", state->origin);
     if (!q_file_make_dir(Q_STATE_DIR, 0755, error)
         || !q_record_write(Q_RECORD_JOIN, STATE_PATH, file, error))

@@ -22,7 +22,6 @@ typedef struct {
     bool had_corosync;        /* it was running */
     bool may_replace;         /* the cluster may have an entry of this name from before the join */
     bool leaves;              /* the record is of `pvecm leave` */
-    bool rotates_keys;        /* the cluster is to replace its keys after this leave */
 } JoinState;
 
 #define JOIN_STATE_FILE "join.json" /* in Q_STATE_DIR */

@@ -2,6 +2,7 @@
 #include "access/core/user_cfg.h"
 #include "http/forward.h"
 #include "http/upkeep.h"
+#include "ops/cluster/tree.h"
 #include "ops/keys/core/state.h"
 #include "ops/keys/upkeep.h"
 
@@ -38,5 +39,5 @@ http_key_upkeep_start(const char *node)
     KeyUpkeep *self = g_new0(KeyUpkeep, 1);
 
     self->node = node;
-    http_upkeep_start(ROTATION_STATE_PATH, run, self);
+    http_upkeep_start_both(ROTATION_STATE_PATH, CLUSTER_CONF_PATH, run, self);
 }

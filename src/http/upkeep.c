@@ -5,7 +5,7 @@
 typedef struct {
     HttpUpkeepFunc run;
     gpointer data;
-    const char *prefixes[2];
+    const char *prefixes[3];
     bool is_running, must_repeat;
     guint timer;
 } Upkeep;
@@ -73,9 +73,15 @@ on_changed(CfsClient *client, JsonObject *message, gpointer data)
 void
 http_upkeep_start(const char *path, HttpUpkeepFunc run, gpointer data)
 {
+    http_upkeep_start_both(path, NULL, run, data);
+}
+
+void
+http_upkeep_start_both(const char *path, const char *other_path, HttpUpkeepFunc run, gpointer data)
+{
     Upkeep *self = g_new0(Upkeep, 1);
 
-    *self = (Upkeep){ .run = run, .data = data, .prefixes = { path } };
+    *self = (Upkeep){ .run = run, .data = data, .prefixes = { path, other_path } };
     cfs_client_watch(cfs_client_new_async("quorate-apid", on_connected, NULL, self), self->prefixes,
                      NULL, on_changed, self);
 }

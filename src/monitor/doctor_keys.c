@@ -57,7 +57,15 @@ doctor_check_keys(Doctor *doctor)
         }
         return;
     }
-    if (rotation_is_unfinished(state)) {
+    if (rotation_is_due(state)) {
+        JsonObject *row = finding_add(
+            doctor, WARNING, "keys",
+            "The cluster replaces the keys as soon as it can. 'pvecm rotate-keys' does that "
+            "now, or names the obstacle.",
+            "A host that has left the cluster still has valid keys: %s", state->departed);
+
+        json_object_set_string_member(row, "command", "pvecm rotate-keys");
+    } else if (rotation_is_unfinished(state)) {
         finding_add(doctor, WARNING, "keys",
                     "Unless its task is still running, complete it with 'pvecm rotate-keys'.",
                     "The key rotation on node '%s' is unfinished, so old keys are still valid",

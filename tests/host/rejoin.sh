@@ -4,10 +4,10 @@
 . "$(dirname "$0")/lib.sh"
 bed_up 3 --storage ''
 
-on node1 pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9 > /dev/null &&
-    within 300 on node3 grep -q node9 /etc/corosync/corosync.conf && lab shutdown node3 &&
-    within 600 on node1 pvecm delnode node9
-ok "a node is removed while another is off" || exit
+lab shutdown node3 &&
+    within 600 on node1 touch /etc/pve/without-node3 &&
+    on node1 sh -c 'sed "s/config_version: .*/config_version: 50/" /etc/pve/corosync.conf > /run/conf && cp /run/conf /etc/pve/corosync.conf'
+ok "corosync.conf changes while a node is off" || exit
 rejoin node3 && within 300 on node3 touch /etc/pve/from-node3; ok "the node rejoins, and can write"
 same "$(on node3 cat /etc/corosync/corosync.conf)" "$(on node1 cat /etc/pve/corosync.conf)" "it has the new corosync.conf"
 is "$(on node3 journalctl -b -o cat)" "*restarting Corosync with the new file*" "its journal says so"

@@ -29,7 +29,6 @@ is "$(on node1 pvecm addnode node9 --link0 10.77.0.9 2>&1 || echo failed)" "*has
 isnt "$(on node1 cat /etc/pve/corosync.conf)" "*node9*" "which leaves no entry"
 on node2 umount /etc/corosync
 on node1 pvecm addnode node9 --link0 10.77.0.9 > /dev/null; ok "it succeeds when the member is repaired"
-token=$(on node1 pvecm token)
-is "$(on node1 pvecm delnode node9 2>&1; on node3 pvecm add --token "$token" --link0 10.77.0.3 2>&1)" "$joined" "a join reuses the ID of a node that was just deleted"
+is "$(on node1 pvecm delnode node9 2>&1; join node3)" "$joined" "a join reuses the ID of a node that was just deleted"
 same "$(guest_pid 100)" "$pid" "the VM has kept its process"
 isnt "$(on node1 cat /var/log/quorate/quorate-lrmd.log)" "*suspend*" "and was never suspended"

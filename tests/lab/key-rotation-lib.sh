@@ -38,6 +38,12 @@ assert_replaced() {
     ! on "$1" cmp -s "$old/pve-ssl.key" /etc/pve/local/pve-ssl.key; ok "the node has a new private key"
 }
 
+# verify_forged NAMES: what a client thinks of a certificate that root on a node has signed with the CA's key
+verify_forged() {
+    on node1 sh -c 'cd /etc/pve; openssl req -x509 -key local/pve-ssl.key -CA pve-root-ca.pem -CAkey priv/pve-root-ca.key -subj /O=other \
+        -addext "subjectAltName=$0" -addext basicConstraints=CA:false | openssl verify -CAfile pve-root-ca.pem' "$1" 2>&1
+}
+
 corosync_key() { on "$1" cksum /etc/corosync/authkey; }
 ring() { on "$1" corosync-quorumtool -s | grep '^Ring ID'; }
 phase() { on "$1" cat /etc/pve/priv/key-rotation.json | jq -r .phase; }

@@ -119,15 +119,6 @@ test_running_cluster() {
 }
 
 join() { on "$1" pvecm add --token "$(on node1 pvecm token)" --link0 "10.77.0.${1#node}" > /dev/null 2>&1; }
-# answer NODE ANSWER COMMAND: on a terminal
-answer() { on "$1" python3 -c 'import os, pty, sys
-def read(fd):
-    data = os.read(fd, 1024)
-    if b"[y/N]" in data:
-        os.write(fd, sys.argv[1].encode() + b"\n")
-    return data
-os.dup2(os.pipe()[0], 0)
-pty.spawn(sys.argv[2:], read)' "${@:2}"; }
 witness_status() { # with the identity in that file
     on node1 sh -c 'echo "{\"op\":\"status\"}" | timeout 20 openssl s_client -quiet -cert $0 -key $0 -connect 10.77.0.3:5407 2> /dev/null' "$1"
 }
@@ -169,22 +160,27 @@ test_members() {
         kill -KILL $!' "$(on node1 pvecm token)"
     within 60 on node3 grep -qa marker-of-a-secret /var/lib/pve-cluster/history.log; ok "an interrupted join has received a secret"
     is "$(run node1 pvecm rotate-keys)" "*'node3' is joining*exit [!0]*" "no rotation begins meanwhile"
-    is "$(run node3 pvecm add --abort)" "*pvecm rotate-keys*the join is undone*exit 0" "the join is undone"
+    key=$(corosync_key node1)
+    is "$(run node3 pvecm add --abort)" "*the join is undone*exit 0" "the join is undone"
+    isnt "$(corosync_key node1)" "$key" "which replaces the keys"
     same "$(on node3 sh -c 'grep -rla marker-of-a-secret /var/lib/pve-cluster /var/lib/quorate /run; ls /etc/corosync/authkey*' 2> /dev/null)" "" \
         "the host keeps neither the secret nor Corosync's key"
 
-    join node3 && key=$(corosync_key node1)
-    is "$(run node3 pvecm leave)" "*run 'pvecm rotate-keys'*has left the cluster*exit 0" "a leave in a script advises the rotation"
-    same "$(corosync_key node1)" "$key" "and does not start it"
-    within 60 join node3 && save_keys node1
-    is "$(answer node3 y pvecm leave)" "*Replace them?*is replacing the cluster's keys*has left the cluster*" "on a terminal it asks"
-    soon 180 "401 401" "the cluster replaces its keys" old_keys_open node1
+    join node3 && key=$(corosync_key node1) && save_keys node1 && unit node2 stop quorate-apid
+    is "$(run node3 pvecm leave)" "*has left the cluster*exit 0" "a node leaves while another's API is down"
+    is "$(run node1 pvecm doctor)" "*still has valid keys: node3*" "the doctor reports its keys"
+    unit node2 start quorate-apid
+    soon 180 "401 401" "the cluster replaces them when it can" old_keys_open node1
     within 60 lab_says "done" phase node1
     isnt "$(corosync_key node1)" "$key" "including Corosync's"
+    isnt "$(run node1 pvecm doctor)" "*valid keys*" "which ends the finding"
 
     within 60 join node3 && key=$(corosync_key node1) && lab power off node3
-    soon 90 "*Killing node*$rotated" "delnode has an option for it" run node1 pvecm delnode node3 --rotate-keys 1
-    isnt "$(corosync_key node2)" "$key" "which replaces Corosync's key"
+    within 60 on node1 touch /etc/pve/without-node3 && on node1 python3 -c 'import re
+text = re.sub(r"  node {[^}]*name: node3[^}]*}\n", "", open("/etc/pve/corosync.conf").read())
+open("/etc/pve/corosync.conf.new", "w").write(re.sub(r"config_version: .*", "config_version: 90", text))' &&
+        on node1 mv /etc/pve/corosync.conf.new /etc/pve/corosync.conf
+    within 120 eval '[ "$(corosync_key node2)" != "$key" ] && [ "$(phase node2)" = done ]'; ok "an edit that removes a node replaces the keys"
     lab power on node3 && within 120 node_has_booted node3
     soon 60 "*is not a member*" "the deleted node gets no key" eval 'run node3 pvecm fetch-keys --token "$(on node1 pvecm token)"'
 }

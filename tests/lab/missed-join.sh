@@ -48,6 +48,7 @@ power on node1 && within 120 can_write node1 && power_off_node3 && change_conf '
     power off node1 node4 node5 && power on node3 && within 120 on node3 pvecm recover --lost node1,node2,node4,node5
 ok "node3 recovers the cluster alone" || exit
 within 60 on node3 sh -c '! grep -q node1 /etc/corosync/corosync.conf'
+on node3 pvecm token > /dev/null # waits for the key rotation
 version=$(host_version node3)
 unit node3 stop corosync && power on node1 && within 120 node_has_booted node1 && during 15 has_version node3 "$version"
 ok "without quorum, it takes no file from a lost node"

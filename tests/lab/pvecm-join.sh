@@ -16,6 +16,7 @@ add_by_password() { # NODE PASSWORD FINGERPRINT
 }
 conf() { on "$1" sed '/config_version/d' /etc/pve/corosync.conf 2>&1; }
 untouched() { on "$1" sh -c 'ls -A /etc/corosync; ls /etc/pve/corosync.conf /var/lib/quorate/join.json 2> /dev/null; ls /etc/pve/nodes'; }
+secrets() { on node1 cksum /etc/corosync/authkey /etc/pve/priv/pve-root-ca.key | sort; }
 votes() { on "$1" pvecm status | sed -n 's/^Total votes: *//p'; }
 
 # --- create ------------------------------------------------------------------------------------
@@ -102,10 +103,11 @@ on node1 sh -c 'printf "local: 101-0\n\ttarget node3\n" >> /etc/pve/replication.
     printf "node-affinity: home\n\tresources vm:100\n\tnodes node1,node3:2\n" > /etc/pve/ha/rules.cfg'
 is "$(on node1 pvecm delnode node3 2>&1)" "*job 100-0 *job 101-0 *HA rule home names node 'node3'*" "every job and rule is named"
 on node1 rm /etc/pve/replication.cfg /etc/pve/ha/rules.cfg
-key=$(on node1 cat /etc/pve/authkey.pub)
+key=$(on node1 cat /etc/pve/authkey.pub) keys=$(secrets)
 within 60 on node1 pvecm delnode node3
 ok "a node that is off is deleted"
 isnt "$(on node1 cat /etc/pve/authkey.pub /etc/pve/authkey.pub.old)" "*$key*" "what it signs opens nothing any more"
+same "$(comm -12 <(echo "$keys") <(secrets))" "" "Corosync's key and the CA are replaced too"
 is "$(conf node1)" "*node2*" "the others stay"
 isnt "$(conf node1)" "*node3*" "its entry is gone"
 is "$(on node1 ls /etc/pve/nodes | tr '\n' ' ')" "node1 node2 " "its folder is set aside"
@@ -138,8 +140,11 @@ within 60 has_votes 6
 ok "six votes"
 caught_up node1 node4
 isnt "$(on node1 ha-manager status)" "*node3 (maintenance*" "who joins by the name of one that was in maintenance is not"
+keys=$(secrets)
 is "$(on node4 pvecm leave 2>&1)" "*left the cluster*" "a node leaves by itself"
 within 60 has_votes 5
 ok "its vote has gone with it"
 has_no_entry() { [[ $(conf node1) != *node4* ]]; }
 within 60 has_no_entry; ok "and its entry"
+has_new_secrets() { [ -z "$(comm -12 <(echo "$keys") <(secrets))" ]; }
+within 120 has_new_secrets; ok "and the keys that it knows"

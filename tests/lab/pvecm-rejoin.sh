@@ -13,12 +13,14 @@ power_off_node3
 change_conf 's/linknumber: 1/&\n    mcastport: 5500/';       ok "a link changes while a node is off"
 rejoins "changed link"
 
-# A removal replaces the ticket key, as the daily rotation does.
 add_entry 8
 power_off_node3
-key=$(on node1 cat /etc/pve/authkey.pub)
 on node1 pvecm delnode node8 > /dev/null 2>&1 && add_entry 9; ok "a node is removed, and its ID reused, while another is off"
-isnt "$(on node1 cat /etc/pve/authkey.pub)" "$key"           "the ticket key has changed"
+lab power on node3 && within 120 node_has_booted node3
+soon 60 "*has the cluster's keys" "that node fetches the keys and the file" fetch_keys
+
+power_off_node3
+change_conf '' && replace_ticket_key;                        ok "the ticket key changes while a node is off"
 for node in node1 node2; do
     on "$node" sh -c 'cd /tmp && openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pve.example -keyout key -out cert && pvenode cert set cert key --restart 1' > /dev/null 2>&1
     ok "$node has a new custom certificate"

@@ -54,8 +54,12 @@ is "$(run node2 pvecm leave --force 1)" "*would have no quorum*exit [!0]*" "a no
 is "$(run node1 pvecm delnode node3 --force 1 --dry-run 1)" "*can be removed*exit 0" "delnode has a dry run"
 is "$(admit --replace 1) $(conf)" "*exit 0 *10.77.0.13*" "a replacement with other addresses is admitted"
 on node1 pvesh create /cluster/config/join-undo --node node3 --join-secret "$secret" > /dev/null
-same "$(conf) $(key)" "$before $old_key" "its undo restores the entry, and the key is the same"
-lab power on node3 && within 120 lab_is_whole; ok "the old host can still return"
+same "$(conf)" "$before" "its undo restores the entry"
+token=$(on node1 pvecm token) # waits for the key rotation
+isnt "$(key)" "$old_key" "and the keys that the new host has received are replaced"
+lab power on node3 && within 120 node_has_booted node3 && within 60 on node3 pvecm fetch-keys --token "$token" && within 120 lab_is_whole
+ok "the old host can still return"
+old_key=$(key) token=$(on node1 pvecm token)
 
 lab power off node3
 system_disk=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node3/disk
@@ -72,13 +76,10 @@ same "$(conf)" "$before" "with the same entry"
 isnt "$(key)" "$old_key" "and a new ticket key"
 
 # --- the replaced host returns ----------------------------------------------------------------------
-is_excluded() { on node3 sh -c '! test -e /etc/corosync/authkey && ! pgrep -x corosync' > /dev/null; }
 within 120 lab_is_whole && caught_up node3 && lab power off node3 && save_host new && boot_host old
-within 120 is_excluded; ok "the old host stops its Corosync"
-lab power off node3 && lab power on node3 && within 120 node_has_booted node3 && during 5 eval '! node_is_quorate node3' && within 60 is_excluded
-ok "also after a reboot"
-is "$(run node3 pvecm doctor)" "*Another host has replaced this one*--replace 1*" "the doctor says why"
-is "$(run node3 pvecm fetch-keys --token "$token")" "*Another host has replaced this one*exit [!0]*" "it cannot fetch the keys"
+within 120 node_has_booted node3 && during 15 eval '! node_is_quorate node3'; ok "the old host gets no quorum"
+soon 90 "*removed from the cluster or replaced*" "the doctor says why" run node3 pvecm doctor
+is "$(run node3 pvecm fetch-keys --token "$(on node1 pvecm token)")" "*nother host has replaced this one*exit [!0]*" "it cannot fetch the keys"
 boot_host new && within 120 lab_is_whole && within 60 on node3 touch /etc/pve/from-successor; ok "its successor returns"
 
 # --- leave ------------------------------------------------------------------------------------------

@@ -13,6 +13,11 @@ runs_newest() { [ "$(running "$1" totem.config_version)" = "$(on node1 sed -n 's
 join() { on "$1" pvecm add --token "$(on node1 pvecm token)" --link0 "10.77.0.${1#node}" > /dev/null 2>&1; }
 add_entry() { on node1 pvecm addnode "node$1" --link0 "10.77.0.$1" --link1 "10.77.1.$1" > /dev/null; }
 power_off_node3() { lab power off node3; within 60 on node1 touch /etc/pve/without-node3; }
+replace_ticket_key() { # as quorate-apid does once a day, twice
+    on node1 sh -ec 'cd /etc/pve; openssl genrsa -traditional 2048 > /run/key; openssl rsa -in /run/key -pubout > /run/pub
+        : > authkey.pub.old; cp /run/key priv/authkey.key; cp /run/pub authkey.pub' 2> /dev/null
+}
+fetch_keys() { on node3 pvecm fetch-keys --token "$(on node1 pvecm token)" 2>&1; }
 rejoins() { # WHAT
     within 60 runs_newest node1 && within 60 runs_newest node2
     lab power on node3

@@ -33,7 +33,7 @@ is "$(apply '/ lo\b/d'; on node1 ip link show lo)" "*rolled back: the loopback*L
 on node1 pvesh set /cluster/firewall/options --enable 1; ok "the firewall is on"
 
 reinstall
-is "$(join 10.77.0.2 --replace 1)" "*old system disk of node 'node2' still holds*rotate-keys*successfully added*exit 0" \
+is "$(join 10.77.0.2 --replace 1)" "*successfully added*step 5 of 5*exit 0" \
     "node2 is replaced at its old address"
 soon 30 "*in force, reachable*" "it reaches the witness" on node2 pvecm status
 
@@ -46,7 +46,7 @@ caught_up node1; ok "and node1 keeps quorum"
 
 reinstall && on node2 sh -ec 'ip address del 10.77.0.2/24 dev vmbr0; ip address add 10.77.0.12/24 dev vmbr0'
 for node in node1 node2; do on $node sh -c 'echo 10.77.0.12 node2-link0 >> /etc/hosts'; done
-is "$(join node2-link0 --replace 1 --rotate-keys 1) $(conf)" "*successfully added*step 5 of 5*exit 0 *ring0_addr: node2-link0*" \
+is "$(join node2-link0 --replace 1) $(conf)" "*successfully added*step 5 of 5*exit 0 *ring0_addr: node2-link0*" \
     "node2 is replaced at a new address, which is given as a host name"
 has_no_link_fault() { ! ha_says node1 '^condition.*(link)'; }
 during 25 has_no_link_fault; ok "node1 probes the new address"

@@ -16,9 +16,9 @@ before=$(conf) data=$(on node3 cksum $image) token=$(on node1 pvecm token) old_k
 lab power off node3 && lab reinstall node3 && lab power on node3 && within 120 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem
 ok "node3 is installed again" || exit
 soon 60 "*use --replace 1*exit [!0]*" "a plain join is refused" join
-soon 60 "*can be replaced*exit 0" "the replacement has a dry run" join --replace 1 --rotate-keys 1 --dry-run 1
+soon 60 "*can be replaced*exit 0" "the replacement has a dry run" join --replace 1 --dry-run 1
 same "$(key node1)" "$old_key" "which keeps the keys"
-is "$(join --replace 1 --rotate-keys 1)" "*successfully added*replaced: Corosync's key*exit 0" "the host takes the old place" || exit
+is "$(join --replace 1)" "*successfully added*replaced: Corosync's key*exit 0" "the host takes the old place" || exit
 isnt "$(key node1) $(key node2) $(key node3)" "*$old_key*" "and no node accepts the old host's key"
 within 120 lab_is_whole && caught_up node1 node3
 same "$(conf)" "$before" "with the same entry"

@@ -5,6 +5,8 @@
 #include "cfs/client/corosync_test.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
+#include "ops/keys/holders.h"
+#include "ops/keys/tokens.h"
 #include "api/index.h"
 #include "api/cluster/keys.h"
 #include "cluster/cluster_paths.h"
@@ -353,25 +355,10 @@ static const ApiParam token_params[] = {
     { 0 },
 };
 
-typedef struct {
-    const char *secret;
-    int64_t ttl_s;
-} NewToken;
-
-static char *
-add_token(const char *text, gpointer data, GError **error)
-{
-    const NewToken *token = data;
-    int64_t now_s = q_clock_wall_s();
-
-    return join_tokens_add(text, token->secret, now_s + token->ttl_s, now_s);
-}
-
 static JsonNode *
 token_run(ApiCall *call, const void *data, GError **error)
 {
     g_autofree char *secret = join_secret_new();
-    NewToken token = { secret, ((const TokenArgs *)data)->ttl };
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
     CorosyncNode node;
@@ -386,8 +373,11 @@ token_run(ApiCall *call, const void *data, GError **error)
     const char *addr = NULL;
     for (int i = COROSYNC_LINKS - 1; i >= 0; i--)
         addr = node.addr[i] != NULL ? node.addr[i] : addr;
+    if (call->is_cli) /* the rotation would make the token invalid */
+        rotation_await_imminent(cfs);
     g_autofree char *print = cluster_certs_fingerprint(cfs, call->node, error);
-    if (print == NULL || !cfs_modify(cfs, JOIN_TOKENS_FILE, add_token, &token, error))
+    if (print == NULL
+        || !rotation_token_add(api_ops(call), secret, ((const TokenArgs *)data)->ttl, error))
         return NULL;
     g_autofree char *text = join_token_text(addr, print, secret);
     return q_json_node_string(text);
@@ -402,7 +392,6 @@ const ApiMethod api_pvecm_token = {
     .returns = API_STRING,
     .access = "root",
     .as_root = true,
-    .needs_quorum = true,
     .run = token_run,
 };
 

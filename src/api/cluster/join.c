@@ -27,10 +27,7 @@ check_hostname(const char *name, const char *value, GError **error)
     API_PARAM(ClusterJoin, votes, API_INTEGER, .optional = true, API_MIN(0), .def = "1",               \
               .doc = "Votes of this node."),                                                       \
     CLUSTER_REPLACE_PARAM(ClusterJoin), CLUSTER_DRY_RUN_PARAM(ClusterJoin),                         \
-    API_PARAM(ClusterJoin, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true,     \
-              .def = "0",                                                               \
-              .doc = "Afterwards replace the cluster's keys, as 'pvecm rotate-keys' does. That "    \
-                     "locks a replaced host out."),                                                 \
+    API_ROTATE_KEYS_PARAM(ClusterJoin),                                                             \
     API_PARAM(ClusterJoin, force, API_BOOLEAN, .optional = true, .def = "0",                           \
               .doc = "Continue even if the checks of this node fail, unless a running VM or member would be harmed.")
 /* clang-format on */
@@ -62,10 +59,8 @@ join_run(ApiCall *call, const void *data, GError **error)
     api_give_deferred_cautions(call);
     if (!cluster_join(api_ops(call), args, error))
         return NULL;
-    if (!args->dry_run && args->rotate_keys && !api_rotate_keys(call, error)) {
-        q_prefix_error(error, "node '%s' has joined, but 'pvecm rotate-keys' failed: ", call->node);
-        return NULL;
-    }
+    if (!args->dry_run && (args->replace || args->force))
+        api_rotate_due_keys(call);
     return q_json_node_null();
 }
 

@@ -1,7 +1,9 @@
 #include "api/cluster/keys.h"
 #include "cluster/join_token.h"
 #include "ops/cluster/tree.h"
+#include "ops/keys/checks.h"
 #include "ops/keys/fetch.h"
+#include "ops/keys/holders.h"
 #include "ops/keys/node.h"
 #include "ops/keys/rotate.h"
 #include "ops/keys/upkeep.h"
@@ -14,17 +16,25 @@ object_or_null(JsonObject *object)
 
 /* ------------------------------------------------------------------ the rotation */
 
-bool
-api_rotate_keys(ApiCall *call, GError **error)
+void
+api_rotate_due_keys(ApiCall *call)
 {
-    if (!cluster_wait_quorum(CLUSTER_SETTLE_MS, error))
-        return false;
-    if (call->is_cli)
-        return ops_post(api_ops(call), call->node, API_ROTATE_KEYS_PATH, NULL,
-                        &(OpsTaskWait){ .prints_log = true }, error);
-    g_autoptr(JsonNode) task =
-        api_on_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, error);
-    return task != NULL;
+    g_autoptr(GError) error = NULL;
+
+    if (!call->is_cli || !cluster_wait_quorum(CLUSTER_SETTLE_MS, NULL))
+        return;
+    /* A join has restarted quorate-cfsd. */
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    if (cfs == NULL || !rotation_holders_have_left(cfs))
+        return;
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
+    if (!rotation_check(cfs, conf, &error)
+        || !ops_post(api_ops(call), call->node, ROTATION_API_PATH, NULL,
+                     &(OpsTaskWait){ .prints_log = true }, &error))
+        ops_warn(api_ops(call),
+                 "the former host's keys are still valid, and the cluster replaces them as soon as "
+                 "it can: %s",
+                 error->message);
 }
 
 static JsonNode *
@@ -35,7 +45,7 @@ rotate_run(ApiCall *call, const void *args, GError **error)
 
 const ApiMethod api_cluster_config_rotate_keys = {
     .verb = API_POST,
-    .path = API_ROTATE_KEYS_PATH,
+    .path = ROTATION_API_PATH,
     .doc = "Replace Corosync's key, the CA, the nodes' certificates and the ticket key while VMs "
            "run, or complete an interrupted rotation. All users must log in again.",
     .returns = API_UPID,
@@ -88,6 +98,9 @@ const ApiMethod api_nodes_key_rotation = {
 static const ApiColumn key_id_columns[] = {
     { "key-id", API_STRING, .doc = "A hash of Corosync's key; empty outside a cluster." },
     { "serial", API_INTEGER, .doc = "Increases with each step of a key rotation." },
+    { "switching", API_BOOLEAN, .optional = true, .doc = "Corosync is changing to a new key." },
+    { "rotating", API_BOOLEAN, .optional = true,
+      .doc = "The cluster is replacing the keys of a former member." },
     { 0 },
 };
 

@@ -158,9 +158,7 @@ typedef struct {
 static const ApiParam join_conf_params[] = { PENDING_PARAMS, { 0 } };
 static const ApiParam undo_params[] = {
     PENDING_PARAMS,
-    API_PARAM(UndoArgs, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true,
-              .def = "0",
-              .doc = "Start a key rotation when the node is removed, and then return 'rotating'."),
+    API_ROTATE_KEYS_PARAM(UndoArgs),
     { 0 },
 };
 
@@ -204,13 +202,7 @@ undo_run(ApiCall *call, const void *data, GError **error)
 
     if (cfs == NULL || !cluster_drop_pending(cfs, args->node, args->join_secret, &state, error))
         return NULL;
-    /* Only "removed" proves that the caller knew the secret. */
-    g_autoptr(JsonNode) task =
-        args->rotate_keys && g_str_equal(state, "removed")
-                && cluster_wait_quorum(CLUSTER_SETTLE_MS, NULL)
-            ? api_as_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, NULL)
-            : NULL;
-    return q_json_node_string(task != NULL ? "rotating" : state);
+    return q_json_node_string(state);
 }
 
 const ApiMethod api_cluster_config_join_undo = {

@@ -1,9 +1,6 @@
 #include "api/cluster/config_priv.h"
-#include <unistd.h>
 #include "api/cluster/keys.h"
 #include "api/preflight/preflight.h"
-#include "cfs/client/cluster_version.h"
-#include "ops/keys/report.h"
 
 /* Taking nodes out of the cluster. */
 
@@ -12,22 +9,9 @@
     API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0", \
               .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or " \
                      "if it has the newest copy of a VM's disks."), \
-    API_PARAM(ClusterDelete, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true, \
-              .def = "0", \
-              .doc = "Afterwards replace the keys that the node knows, as 'pvecm rotate-keys' " \
-                     "does. On a terminal, the command asks unless this is given."), \
+    API_ROTATE_KEYS_PARAM(ClusterDelete), \
     CLUSTER_DRY_RUN_PARAM(ClusterDelete)
 /* clang-format on */
-
-static bool
-may_ask(ApiCall *call, const ClusterDelete *args)
-{
-    if (!call->is_cli || call->caller != API_CALLER_COMMAND || args->dry_run
-        || api_given(call, "rotate-keys") || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO))
-        return false;
-    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
-    return cfs != NULL && cluster_version_at_least(cfs, 5);
-}
 
 static const ApiParam leave_params[] = { REMOVAL_PARAMS, { 0 } };
 
@@ -41,12 +25,9 @@ leave_prepare(ApiCall *call, const void *data, GError **error)
 static JsonNode *
 leave_run(ApiCall *call, const void *data, GError **error)
 {
-    ClusterDelete args = *(const ClusterDelete *)data;
-
     api_preflight(call, &(PreflightRequest){ PREFLIGHT_LEAVE, .node = call->node });
     api_give_deferred_cautions(call);
-    args.may_ask = may_ask(call, &args);
-    return cluster_leave(api_ops(call), &args, error) ? q_json_node_null() : NULL;
+    return cluster_leave(api_ops(call), data, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_cluster_config_leave = {
@@ -86,21 +67,15 @@ delete_run(ApiCall *call, const void *data, GError **error)
     api_preflight(call, &(PreflightRequest){ PREFLIGHT_LEAVE, .node = args->node });
     if (!cluster_delete_node(api_ops(call), args, error))
         return NULL;
-    if (args->dry_run)
-        return q_json_node_null();
-    if (!args->rotate_keys && !(may_ask(call, args) && rotation_offer(args->node))) {
-        rotation_advise(api_ops(call), args->node);
-    } else if (!api_rotate_keys(call, error)) {
-        q_prefix_error(error, "node '%s' is removed, but 'pvecm rotate-keys' failed: ", args->node);
-        return NULL;
-    }
+    if (!args->dry_run)
+        api_rotate_due_keys(call);
     return q_json_node_null();
 }
 
 const ApiMethod api_cluster_config_delete_node = {
     .verb = API_DELETE,
     .path = "/cluster/config/nodes/{node}",
-    .doc = "Remove a node that is permanently off.",
+    .doc = "Remove a node that is permanently off. The cluster then replaces its keys.",
     .params = delete_params,
     .returns = API_NULL,
     .access = "root",

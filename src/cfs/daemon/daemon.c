@@ -7,6 +7,7 @@
 #include "cfs/daemon/change_counter.h"
 #include "cfs/host/disk_watch.h"
 #include "cfs/host/vitals.h"
+#include "cfs/daemon/key_keeper.h"
 #include "cfs/daemon/presence_keeper.h"
 #include "cfs/daemon/propagate.h"
 #include "cfs/daemon/version_keeper.h"
@@ -57,6 +58,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
     cfs_watches_visible(daemon->watches, effect);
     if (daemon->propagate != NULL) {
         cfs_propagate_visible(daemon->propagate, effect);
+        cfs_key_keeper_check(daemon->key_keeper);
     }
     if (daemon->relay != NULL) {
         cfs_relay_visible(daemon->relay);
@@ -250,6 +252,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     cfs_host_listen(daemon->host, &events);
     cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);
     if (setup->conf_path != NULL && !setup->host.local) {
+        daemon->key_keeper = cfs_key_keeper_new(daemon);
         daemon->propagate = cfs_propagate_new(daemon->host, setup->conf_path);
     }
     if (setup->watches_disk) {
@@ -289,6 +292,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     }
     /* First: it runs the main loop while it waits, and callbacks use the other parts. */
     g_clear_pointer(&daemon->propagate, cfs_propagate_free);
+    g_clear_pointer(&daemon->key_keeper, cfs_key_keeper_free);
     g_clear_pointer(&daemon->counter, cfs_change_counter_free);
     g_clear_pointer(&daemon->presence, cfs_presence_keeper_free);
     g_clear_pointer(&daemon->vitals, cfs_vitals_free);

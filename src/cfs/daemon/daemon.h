@@ -25,6 +25,7 @@ typedef struct {
     CfsChangeCounter *counter;          /* (nullable) */
     CfsMount *mount;                    /* NULL without one (tests) */
     CfsPropagate *propagate;            /* NULL without one (tests, -l) */
+    struct CfsKeyKeeper *key_keeper;    /* likewise */
     CfsDiskWatch *disk_watch;           /* NULL without one (tests) */
     struct CfsVitals *vitals;           /* likewise */
     struct CfsPresenceKeeper *presence; /* likewise */

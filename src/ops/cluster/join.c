@@ -14,7 +14,7 @@
 #include "cluster/pki.h"
 #include "cluster/probe.h"
 #include "cluster/quorum_status.h"
-#include "ops/keys/report.h"
+#include "ops/keys/holders.h"
 #include "replication/replica/diverged.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -522,8 +522,6 @@ cluster_join_request(const JoinState *state, const char *path, GError **error)
 
     json_object_set_string_member(parameters, "node", state->node);
     json_object_set_string_member(parameters, "join-secret", state->secret);
-    if (state->rotates_keys)
-        json_object_set_int_member(parameters, "rotate-keys", 1);
     g_autoptr(JsonNode) answer = join_client_call(client, "POST", path, parameters, error);
     if (answer != NULL && json_node_get_value_type(answer) != G_TYPE_STRING) {
         q_set_error(error, Q_ERROR_IO, "unexpected response to %s", path);
@@ -644,10 +642,10 @@ undo(Join *join, bool is_former, GError **error)
         ops_log(join->ops,
                 "cannot remove this node's entry on '%s': %s; it expires within 10 minutes",
                 join->state.host, why->message);
-    if (has_received && join->ops->warn != NULL)
-        fputs("deleted the keys and the configuration that this host had received; if it is not "
-              "trusted, run 'pvecm rotate-keys' on a member\n",
-              join->ops->warn);
+    if (has_received)
+        ops_log(join->ops, "deleted the keys and the configuration that this host had received");
+    if (g_strcmp0(said, "removed") == 0)
+        rotation_follow_at(join->ops, join->state.host);
     ops_log(join->ops, "the join is undone: this node is as it was before");
     return true;
 }
@@ -810,8 +808,6 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
         if (args->replace || args->force)
             find_diverged_data();
         cluster_warn_single_link(ops);
-        if (args->replace && !args->rotate_keys)
-            rotation_advise_replaced(ops);
         ops_log(ops, "successfully added node '%s' to cluster.", ops->node);
         return true;
     }

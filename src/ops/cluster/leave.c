@@ -5,7 +5,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
-#include "ops/keys/report.h"
+#include "ops/keys/holders.h"
 #include "cfs/client/join_record.h"
 #include "cluster/corosync_key.h"
 #include "cluster/join_client.h"
@@ -163,10 +163,6 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
     if (!find_member(cfs, conf, ops->node, state, error)
         || !cluster_check_removal(ops, conf, &self, args, error))
         return false;
-    state->rotates_keys = args->rotate_keys || (args->may_ask && rotation_offer(ops->node));
-    /* The answer may have taken long, and a VM may have arrived. */
-    if (args->may_ask && !cluster_check_removal(ops, conf, &self, args, error))
-        return false;
     return args->dry_run || give_up_vote(ops, cfs, state, error);
 }
 
@@ -242,7 +238,6 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
         return true;
     if (!resumes && !become_alone(ops, &state, error))
         return false;
-    state.rotates_keys |= args->rotate_keys;
     /* The member changes the keys only now, so that this node does not receive the new ones. */
     g_autofree char *said = *state.host != '\0'
                                 ? cluster_join_request(&state, "/cluster/config/join-undo", &why)
@@ -250,16 +245,11 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
     if (said == NULL && why != NULL)
         ops_warn(ops, "cannot remove its entry on '%s': %s; it expires within 10 minutes",
                  state.host, why->message);
-    if (g_strcmp0(said, "rotating") == 0)
-        ops_log(ops, "'%s' is replacing the cluster's keys: see the log of its task 'rotatekeys'",
-                state.host);
-    else if (state.rotates_keys && *state.host != '\0')
-        ops_warn(ops, "the cluster's keys are not replaced: run 'pvecm rotate-keys' on a member");
-    else if (*state.host != '\0')
-        rotation_advise(ops, ops->node);
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
     if (alone == NULL || !cluster_certs_ensure(alone, ops->node, NULL, error))
         return false;
+    if (said != NULL)
+        rotation_follow_at(ops, state.host);
     ops_log(ops, "node '%s' has left the cluster", ops->node);
     return true;
 }

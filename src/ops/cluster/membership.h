@@ -23,7 +23,7 @@ typedef struct {
     char **link;
     int64_t nodeid, votes;
     bool force, abort, replace, dry_run;
-    bool rotate_keys;   /* for the caller to do, after the join */
+    bool rotate_keys;   /* ignored */
     char **storage_cfg; /* (optional): a dry run replaces it with the cluster's file, or NULL */
 } ClusterJoin;
 
@@ -59,8 +59,8 @@ void cluster_warn_single_link(Ops *ops);
 
 typedef struct {
     char *node;
-    bool force, dry_run, rotate_keys;
-    bool may_ask; /* on the terminal, whether to rotate the keys */
+    bool force, dry_run;
+    bool rotate_keys; /* ignored */
 } ClusterDelete;
 
 /** cluster_leave: takes this node out of the cluster, or completes that. Ignores @args->node. */

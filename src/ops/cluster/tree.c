@@ -1,6 +1,7 @@
 #include "ops/cluster/tree.h"
 #include <string.h>
 #include "cluster/quorum_status.h"
+#include "ops/keys/holders.h"
 #include "ops/keys/node.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -72,7 +73,9 @@ try_change(CfsClient *cfs, ClusterChange change, gpointer data, CorosyncConf **f
     if (conf == NULL || !corosync_conf_check_present(conf, error))
         return false;
     cfs_txn_if_version(txn, CLUSTER_CONF_PATH, version);
-    if (!rotation_await_switch(cfs, txn, error) || !change(cfs, conf, txn, data, error))
+    g_autoptr(CorosyncConf) before = corosync_conf_copy(conf);
+    if (!rotation_await_switch(cfs, txn, error) || !change(cfs, conf, txn, data, error)
+        || !rotation_holders_record(cfs, txn, before, conf, error))
         return false;
     corosync_conf_bump(conf);
     if (!corosync_conf_check(conf, NULL, error))

@@ -1,7 +1,9 @@
 #include "ops/keys/checks.h"
+#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
+#include "ops/keys/core/state.h"
 #include "ops/update/state.h"
 #include "sys/wait.h"
 
@@ -53,7 +55,8 @@ bool
 rotation_check(CfsClient *cfs, const CorosyncConf *conf, GError **error)
 {
     return conf == NULL
-           || (check_key_file(conf, error) && check_no_join(cfs, error)
+           || (cluster_version_require(cfs, ROTATION_CLUSTER_VERSION, "a key rotation", error)
+               && check_key_file(conf, error) && check_no_join(cfs, error)
                && check_no_update(cfs, error));
 }
 

@@ -4,25 +4,18 @@
 #include "cluster/corosync_file.h"
 #include "cluster/corosync_key.h"
 #include "cluster/host_id.h"
-#include "cluster/join_token.h"
+#include "cluster/quorum_status.h"
 #include "ops/cluster/hosts.h"
 #include "ops/cluster/tree.h"
-#include "ops/keys/node.h"
-#include "sys/clock.h"
+#include "ops/keys/tokens.h"
 #include "sys/service.h"
 
 enum { QUORUM_MS = 60000, CONF_MAX_BYTES = 1024 * 1024 };
 
-static char *
-spend_token(const char *text, gpointer token, GError **error)
-{
-    return join_tokens_spend(text, token, q_clock_wall_s(), error);
-}
-
 JsonObject *
 rotation_serve_keys(CfsClient *cfs, const char *node, const char *token, GError **error)
 {
-    if (token != NULL && !cfs_modify(cfs, JOIN_TOKENS_FILE, spend_token, (gpointer)token, error)) {
+    if (token != NULL && !rotation_token_spend(cfs, token, error)) {
         return NULL;
     }
     g_autofree char *text = cfs_read(cfs, CLUSTER_CONF_PATH, NULL, NULL, error);
@@ -70,7 +63,7 @@ install(Ops *ops, const char *present, JsonObject *response, GError **error)
 {
     const char *conf = q_json_string(response, "conf", "");
     g_autoptr(GBytes) key = corosync_key_decode(q_json_string(response, "key", ""), error);
-    g_autoptr(QFileLock) lock = key != NULL ? rotation_lock_files(error) : NULL;
+    g_autoptr(QFileLock) lock = key != NULL ? corosync_key_lock(error) : NULL;
 
     if (lock == NULL) {
         return false;
@@ -83,6 +76,34 @@ install(Ops *ops, const char *present, JsonObject *response, GError **error)
     /* The key of an earlier rotation must not be loaded over this one. */
     unlink(COROSYNC_STAGED_KEY_FILE);
     return corosync_key_write(COROSYNC_KEY_FILE, key, error);
+}
+
+static bool
+has_peer(void)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+
+    return status != NULL && status->members->len > 1;
+}
+
+/* Other nodes may be missing too, and then this one has done its part. */
+static bool
+await_return(Ops *ops, const char *member, GError **error)
+{
+    g_autoptr(GError) why = NULL;
+
+    ops_log_begin(ops, "waiting for quorum...");
+    if (cluster_wait_quorum(QUORUM_MS, &why)) {
+        ops_log_end(ops, "OK");
+    } else if (has_peer()) {
+        ops_warn(ops, "this node has rejoined, but more nodes are needed: %s", why->message);
+    } else {
+        return q_wrap_error(error, why, Q_ERROR_NO_QUORUM,
+                            "Corosync runs with the key of '%s', but there is %s", member,
+                            why->message);
+    }
+    ops_log(ops, "node '%s' has the cluster's keys", ops->node);
+    return true;
 }
 
 bool
@@ -104,16 +125,7 @@ rotation_fetch_keys(Ops *ops, const ClusterJoin *login, GError **error)
     if (response != NULL && host_id_is_replaced(q_json_string(response, "hosts", ""))) {
         return q_set_error(error, Q_ERROR_DENIED, HOST_IS_REPLACED ". " HOST_IS_REPLACED_REMEDY);
     }
-    if (response == NULL || !install(ops, present, response, error)
-        || !q_service_restart(COROSYNC_SERVICE, error)) {
-        return false;
-    }
-    ops_log_begin(ops, "waiting for quorum...");
-    if (!cluster_wait_quorum(QUORUM_MS, error)) {
-        return q_prefix_error(error, "Corosync runs with the key of '%s', but there is ",
-                              login->hostname);
-    }
-    ops_log_end(ops, "OK");
-    ops_log(ops, "node '%s' has the cluster's keys", ops->node);
-    return true;
+    return response != NULL && install(ops, present, response, error)
+           && q_service_restart(COROSYNC_SERVICE, error)
+           && await_return(ops, login->hostname, error);
 }

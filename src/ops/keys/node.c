@@ -3,18 +3,14 @@
 #include "cluster/corosync_key.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
-#include "sys/process.h"
 #include "sys/wait.h"
 
 #define TASK_LOCK_FILE "/var/lock/pvecm-rotation.lock"
-#define FILES_LOCK_FILE "/var/lock/pvecm-key.lock"
 
 enum {
-    FILES_LOCK_MS = 10000,
     CATCH_UP_MS = 15000,
     SWITCH_MS = 15000,
     POLL_MS = 100,
-    RELOAD_MS = 30000,
 };
 
 RotationState *
@@ -34,37 +30,6 @@ QFileLock *
 rotation_lock_task(int wait_ms, GError **error)
 {
     return q_file_lock(TASK_LOCK_FILE, wait_ms, error);
-}
-
-QFileLock *
-rotation_lock_files(GError **error)
-{
-    return q_file_lock(FILES_LOCK_FILE, FILES_LOCK_MS, error);
-}
-
-bool
-rotation_install_key(GError **error)
-{
-    g_autoptr(GBytes) staged = corosync_key_read(COROSYNC_STAGED_KEY_FILE, error);
-    g_autoptr(GBytes) present = corosync_key_read(COROSYNC_KEY_FILE, NULL);
-
-    if (staged == NULL) {
-        return false;
-    }
-    if (present != NULL && g_bytes_equal(present, staged)) {
-        return true;
-    }
-    return (present == NULL || corosync_key_write(COROSYNC_PREVIOUS_KEY_FILE, present, error))
-           && corosync_key_write(COROSYNC_KEY_FILE, staged, error);
-}
-
-bool
-rotation_reload(GError **error)
-{
-    const char *argv[] = { "corosync-cfgtool", "-R", NULL };
-
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, error)
-           || q_prefix_error(error, "Corosync did not load its new key: ");
 }
 
 static bool
@@ -109,7 +74,7 @@ rotation_node_serve(Ops *ops, const RotationRequest *request, GError **error)
     if (cfs == NULL || !await_serial(cfs, request->serial, error)) {
         return NULL;
     }
-    g_autoptr(QFileLock) lock = rotation_lock_files(error);
+    g_autoptr(QFileLock) lock = corosync_key_lock(error);
     g_autoptr(RotationState) state = lock != NULL ? rotation_state_read(cfs, NULL, error) : NULL;
     if (state == NULL || (request->key != NULL && !stage_key(state, request->key, error))) {
         return NULL;
@@ -120,7 +85,7 @@ rotation_node_serve(Ops *ops, const RotationRequest *request, GError **error)
         q_set_error(error, Q_ERROR_CONFLICT, "no staged key is due to be installed");
         return NULL;
     }
-    if (request->install && !rotation_install_key(error)) {
+    if (request->install && !corosync_key_install(error)) {
         return NULL;
     }
     g_autoptr(QFileLock) idle = rotation_lock_task(0, NULL);

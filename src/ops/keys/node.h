@@ -11,14 +11,11 @@ RotationState *rotation_state_read(CfsClient *cfs, uint64_t *version, GError **e
 /** rotation_lock_task: held by the task of this node. Errors: Q_ERROR_BUSY */
 QFileLock *rotation_lock_task(int wait_ms, GError **error);
 
-/** rotation_lock_files: for any change of this node's files of Corosync's key */
-QFileLock *rotation_lock_files(GError **error);
-
 typedef struct {
     char *node;
     int64_t serial; /* the node first waits until it has this state */
     char *key;      /* (nullable): to be staged, in base64 */
-    bool install;
+    bool install;   /* only below ROTATION_CLUSTER_VERSION */
 } RotationRequest;
 
 /**
@@ -33,12 +30,6 @@ JsonObject *rotation_node_serve(Ops *ops, const RotationRequest *request, GError
 
 /** rotation_node_call: (transfer full): rotation_node_serve() on @request->node */
 JsonObject *rotation_node_call(Ops *ops, const RotationRequest *request, GError **error);
-
-/** rotation_install_key: the staged key becomes Corosync's. Needs rotation_lock_files(). */
-bool rotation_install_key(GError **error);
-
-/** rotation_reload: every node in this node's ring changes to the key that it has installed. */
-bool rotation_reload(GError **error);
 
 /** rotation_await_switch: before a change of corosync.conf, whose reload would split the cluster
  *  while only some nodes have installed the key. Adds a condition to @txn. Errors: Q_ERROR_BUSY */

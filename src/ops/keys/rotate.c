@@ -1,15 +1,18 @@
 #include "ops/keys/rotate.h"
 #include "access/keys.h"
 #include "base/sorted.h"
+#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "cluster/corosync_key.h"
 #include "cluster/join_token.h"
 #include "cluster/pki.h"
+#include "cluster/quorum_status.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
 #include "ops/cluster/witness.h"
 #include "ops/keys/checks.h"
 #include "ops/keys/core/step.h"
+#include "ops/keys/holders.h"
 #include "ops/keys/node.h"
 #include "ops/keys/report.h"
 #include "sys/clock.h"
@@ -17,10 +20,12 @@
 #include "witness/client.h"
 
 enum {
-    LOCK_MS = 20000, /* quorate-apid may be completing a switch */
+    LOCK_MS = 20000,                     /* quorate-apid may be completing a switch */
+    DUE_LOCK_MS = ROTATION_WAITS * 2000, /* or have begun the same rotation */
     QUORUM_MS = 60000,
     PAUSE_MS = 2000,
-    PROBE_KEYS_MS = 1000, /* until every quorate-cfsd accepts link probes with the staged key */
+    INSTALL_MS = 10000,
+    INSTALL_POLL_MS = 100,
     RELOAD_PHASES_MS = 1000,
     IN_FLIGHT_MS = 3000,           /* also longer than the API's daemons remember a valid ticket */
     CLOCK_SLACK_S = PKI_DAY_S / 2, /* a new certificate is valid from a day ago */
@@ -131,28 +136,24 @@ read_world(Task *task, GError **error)
         return false;
     }
     task->conf = *text != '\0' ? corosync_conf_parse(text, error) : NULL;
-    return (*text == '\0' || task->conf != NULL) && read_online(task, error);
+    return (*text == '\0' || task->conf != NULL) && read_online(task, error)
+           && rotation_holders_update(task->cfs, task->conf, task->state, NULL, error);
 }
 
+/* A switch needs no node's API, and blocks changes of corosync.conf, so it is taken over in doubt.
+ */
 static bool
-probe_predecessor(Task *task, RotationFacts *facts, GError **error)
+is_owner_running(Task *task, GError **error)
 {
-    for (guint i = 0; i < task->online->len; i++) {
-        RotationRequest request = { .node = task->online->pdata[i] };
-        g_autoptr(JsonObject) status = rotation_node_call(task->ops, &request, error);
+    RotationRequest request = { .node = task->state->node };
+    bool is_switch = task->state->phase == ROTATION_SWITCH;
 
-        if (status == NULL) {
-            return false;
-        }
-        if (g_str_equal(request.node, task->ops->node)) {
-            facts->has_key = q_json_bool(status, "has-key", false);
-            continue;
-        }
-        facts->others_have_key |= q_json_bool(status, "has-key", false);
-        facts->is_owner_running |=
-            g_str_equal(request.node, task->state->node) && q_json_bool(status, "running", false);
+    if (g_str_equal(request.node, task->ops->node) || !is_online(task, request.node)) {
+        return false;
     }
-    return true;
+    g_autoptr(JsonObject) status =
+        rotation_node_call(task->ops, &request, is_switch ? NULL : error);
+    return status != NULL && q_json_bool(status, "running", false);
 }
 
 /* ------------------------------------------------------------------ the other nodes */
@@ -218,12 +219,62 @@ stage_key(Task *task, GError **error)
                                 : corosync_key_read(COROSYNC_STAGED_KEY_FILE, error);
     g_autofree char *base64 = key != NULL ? corosync_key_encode(key) : NULL;
 
-    if (key == NULL || !call_nodes(task, (RotationRequest){ .key = base64 }, error)) {
-        return false;
+    return key != NULL && call_nodes(task, (RotationRequest){ .key = base64 }, error);
+}
+
+/* A node whose quorate-cfsd is restarting is not online, but the reload would cut it off. */
+static bool
+has_left_ring(const CorosyncNode *node)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+
+    for (guint i = 0; status != NULL && i < status->members->len; i++) {
+        if (g_array_index(status->members, QuorumMember, i).id == node->id) {
+            return false;
+        }
     }
-    if (task->state->phase == ROTATION_SWITCH) {
-        ops_log(task->ops, "step 2 of 5: changing Corosync to the new key");
-        pause_ms(PROBE_KEYS_MS);
+    return status != NULL;
+}
+
+static bool
+await_installed(Task *task, const CorosyncNode *node, QWait *wait, GError **error)
+{
+    g_autofree char *failed = g_strconcat(ROTATION_STATUS_FAILED, task->state->key_id, NULL);
+
+    while (true) {
+        g_autofree char *status = cfs_status_get(task->cfs, node->name, ROTATION_STATUS_KEY, NULL);
+
+        if (g_strcmp0(status, task->state->key_id) == 0 || has_left_ring(node)) {
+            return true;
+        }
+        if (g_strcmp0(status, failed) == 0 || !q_wait_pause(wait, NULL)) {
+            return q_set_error(error, Q_ERROR_IO,
+                               "node '%s' has not installed Corosync's new key; 'journalctl -u "
+                               "quorate-cfsd' there shows the cause",
+                               node->name);
+        }
+    }
+}
+
+static bool
+install_key(Task *task, GError **error)
+{
+    QWait wait = q_wait_begin(INSTALL_MS, INSTALL_POLL_MS);
+
+    ops_log(task->ops, "step 2 of 5: changing Corosync to the new key");
+    /* A node of the previous release has begun this rotation. */
+    if (!cluster_version_at_least(task->cfs, ROTATION_CLUSTER_VERSION)) {
+        return stage_key(task, error)
+               && call_nodes(task, (RotationRequest){ .install = true }, error);
+    }
+    g_autoptr(GArray) nodes = corosync_conf_nodes(task->conf);
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+
+        if ((is_online(task, node->name) || !rotation_has_missed(task->state, node->name))
+            && !await_installed(task, node, &wait, error)) {
+            return false;
+        }
     }
     return true;
 }
@@ -245,7 +296,7 @@ note_missed(Task *task, bool only_returned)
 static bool
 reload(GError **error)
 {
-    if (!rotation_reload(error)) {
+    if (!corosync_key_reload(error)) {
         return false;
     }
     pause_ms(RELOAD_PHASES_MS); /* Corosync drops the old key two rounds of its token later */
@@ -292,8 +343,16 @@ trust_ca(Task *task, GError **error)
     Secrets *secrets = &task->secrets;
 
     ops_log(task->ops, "step 3 of 5: making the nodes trust a new CA and a new ticket key");
-    return (secrets->ca != NULL || cluster_certs_new_ca(&secrets->ca, &secrets->ca_key, error))
-           && trust_at_witness(task, error)
+    if (secrets->ca == NULL && !cluster_certs_new_ca(&secrets->ca, &secrets->ca_key, error)) {
+        return false;
+    }
+    char *ca = cluster_certs_constrain_ca(task->cfs, secrets->ca, secrets->ca_key, NULL, error);
+    if (ca == NULL) {
+        return false;
+    }
+    g_free(secrets->ca);
+    secrets->ca = ca;
+    return trust_at_witness(task, error)
            && cluster_certs_trust_ca(task->cfs, task->txn, secrets->ca, error);
 }
 
@@ -388,12 +447,18 @@ prepare(Task *task, RotationAction action, GError **error)
         note_missed(task, false);
         return true;
     case ROTATION_DO_INSTALL_KEY:
-        return call_nodes(task, (RotationRequest){ .install = true }, error);
+        return install_key(task, error);
+    case ROTATION_DO_UNDO_SWITCH:
+        ops_log(task->ops, "returning to Corosync's old key");
+        g_clear_pointer(&task->secrets.corosync_key, g_bytes_unref);
+        return true;
     case ROTATION_DO_RELOAD:
         return reload(error);
     case ROTATION_DO_END_SWITCH:
         note_missed(task, true);
         return true;
+    case ROTATION_DO_CHECK_NODES:
+        return call_nodes(task, (RotationRequest){ 0 }, error);
     case ROTATION_DO_TRUST_CA:
         return trust_ca(task, error);
     case ROTATION_DO_TRUST_TICKET_KEY:
@@ -457,11 +522,12 @@ run_steps(Task *task, RotationRun *run, GError **error)
         RotationFacts facts = {
             .conf_version = task->conf != NULL ? corosync_conf_version(task->conf) : 0,
             .online = online,
+            .can_undo = cluster_version_at_least(task->cfs, ROTATION_CLUSTER_VERSION),
         };
 
         if (failure == NULL && rotation_is_unfinished(task->state)
             && !g_str_equal(task->state->run, run->id)) {
-            probe_predecessor(task, &facts, &failure);
+            facts.is_owner_running = is_owner_running(task, &failure);
         }
         facts.failure = failure;
         RotationAction action = rotation_step(run, task->state, &facts);
@@ -481,9 +547,10 @@ bool
 rotation_run(Ops *ops, GError **error)
 {
     g_autoptr(GError) why = NULL;
-    g_autoptr(QFileLock) lock = rotation_lock_task(LOCK_MS, &why);
+    bool is_due = ops_cfs(ops, NULL) != NULL && rotation_holders_have_left(ops->cfs);
+    g_autoptr(QFileLock) lock = rotation_lock_task(is_due ? DUE_LOCK_MS : LOCK_MS, &why);
     g_autofree char *id = g_uuid_string_random();
-    g_auto(RotationRun) run = { .node = ops->node, .id = id };
+    g_auto(RotationRun) run = { .node = ops->node, .id = id, .was_due = is_due };
     g_auto(Task) task = { .ops = ops };
 
     if (g_error_matches(why, Q_ERROR, Q_ERROR_BUSY)) {
@@ -491,7 +558,7 @@ rotation_run(Ops *ops, GError **error)
                            ops->node);
     }
     if (lock != NULL && run_steps(&task, &run, &why)) {
-        rotation_report(ops, task.conf, task.state, task.continues);
+        rotation_report(ops, task.conf, task.state, task.continues && !is_due);
         return true;
     }
     if (run.has_claimed) {

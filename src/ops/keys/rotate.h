@@ -3,6 +3,8 @@
 
 /* `pvecm rotate-keys`: docs/internals/key-rotation.md. core/step.h decides. */
 
+#define ROTATION_API_PATH "/cluster/config/rotate-keys"
+
 /** rotation_run: replaces the keys, or completes an interrupted rotation, and logs the result. */
 bool rotation_run(Ops *ops, GError **error);
 

@@ -1,12 +1,16 @@
 #include "ops/keys/upkeep.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/sorted.h"
+#include "cfs/client/queries.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/corosync_key.h"
 #include "cluster/join_client.h"
 #include "ops/keys/core/step.h"
+#include "ops/keys/holders.h"
 #include "ops/keys/node.h"
 #include "ops/keys/rotate.h"
+#include "ops/keys/tokens.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/service.h"
@@ -17,6 +21,9 @@ enum {
     /* A reload would split a ring that is about to regain quorum with the old key. */
     NO_QUORUM_MS = 10000,
     PEER_POLL_MS = 30000,
+    START_MS = 2000, /* the command that has removed the host starts the rotation first */
+    BACKOFF_MIN_MS = 30000,
+    BACKOFF_MAX_MS = 3600000,
     CONF_MAX_BYTES = 1024 * 1024,
 };
 
@@ -28,7 +35,26 @@ rotation_key_status(CfsClient *cfs)
     JsonObject *status = q_json_with_string("key-id", id);
 
     json_object_set_int_member(status, "serial", state != NULL ? state->serial : 0);
+    if (state != NULL) {
+        json_object_set_int_member(status, "switching", state->phase == ROTATION_SWITCH);
+        json_object_set_int_member(status, "rotating", rotation_is_imminent(cfs));
+    }
     return status;
+}
+
+JsonObject *
+rotation_key_status_at(const char *address)
+{
+    g_autoptr(JoinClient) client = join_client_new(address, NULL);
+    g_autofree char *fingerprint = join_client_look(client, NULL);
+
+    if (fingerprint == NULL) {
+        return NULL;
+    }
+    join_client_trust(client, fingerprint);
+    g_autoptr(JsonNode) status =
+        join_client_call(client, "GET", "/cluster/config/key-id", NULL, NULL);
+    return status != NULL && JSON_NODE_HOLDS_OBJECT(status) ? json_node_dup_object(status) : NULL;
 }
 
 /* ------------------------------------------------------------------ with quorum */
@@ -36,7 +62,7 @@ rotation_key_status(CfsClient *cfs)
 static bool
 clean_up(Ops *ops, GError **error)
 {
-    g_autoptr(QFileLock) lock = rotation_lock_files(error);
+    g_autoptr(QFileLock) lock = corosync_key_lock(error);
     uint64_t version = 0;
     g_autoptr(RotationState) state =
         lock != NULL ? rotation_state_read(ops->cfs, &version, error) : NULL;
@@ -48,7 +74,7 @@ clean_up(Ops *ops, GError **error)
         unlink(COROSYNC_STAGED_KEY_FILE);
     }
     /* Link probes with the old key are accepted a little longer. */
-    if (state->phase != ROTATION_SWITCH && state->phase != ROTATION_TRUST) {
+    if (state->phase > ROTATION_TRUST) {
         unlink(COROSYNC_PREVIOUS_KEY_FILE);
     }
     if (state->phase != ROTATION_DONE || !rotation_has_missed(state, ops->node)) {
@@ -59,15 +85,69 @@ clean_up(Ops *ops, GError **error)
     return cfs_write(ops->cfs, ROTATION_STATE_PATH, text, version, error);
 }
 
+/* A rotation needs the API of every online node, so the first of them can be the one to start it.
+ */
+static bool
+may_start(Ops *ops)
+{
+    g_autoptr(GHashTable) online = cfs_online_nodes(ops->cfs);
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
+
+    if ((nodes->len > 0 && !g_str_equal(nodes->pdata[0], ops->node))
+        || !rotation_is_imminent(ops->cfs)) {
+        return false;
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        RotationRequest request = { .node = nodes->pdata[i] };
+        g_autoptr(JsonObject) status = rotation_node_call(ops, &request, NULL);
+
+        if (status == NULL || q_json_bool(status, "running", false)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static int
-keep_with_quorum(Ops *ops, const RotationState *state)
+start_if_due(RotationUpkeep *upkeep, Ops *ops, const RotationState *state)
+{
+    int64_t now_ms = q_clock_mono_ms();
+
+    if (!rotation_is_due(state)) {
+        upkeep->start_ms = 0;
+        return 0;
+    }
+    if (upkeep->start_ms == 0) {
+        upkeep->start_ms = now_ms + START_MS;
+        upkeep->backoff_ms = BACKOFF_MIN_MS;
+    }
+    if (now_ms < upkeep->start_ms || !may_start(ops)) {
+        return (int)MAX(upkeep->start_ms - now_ms, START_MS);
+    }
+    g_autoptr(GError) error = NULL;
+    g_autoptr(JsonObject) parameters = json_object_new();
+    q_notice("the former host of '%s' has valid keys: starting a key rotation", state->departed);
+    g_autoptr(JsonNode) task =
+        ops->host->call_node(ops->data, ops->node, "POST", ROTATION_API_PATH, parameters, &error);
+    if (task == NULL) {
+        q_warn("cannot start the key rotation: %s; retrying", error->message);
+    }
+    int pause_ms = upkeep->backoff_ms;
+    upkeep->start_ms = now_ms + pause_ms;
+    upkeep->backoff_ms = MIN(2 * pause_ms, BACKOFF_MAX_MS);
+    return pause_ms;
+}
+
+static int
+keep_with_quorum(RotationUpkeep *upkeep, Ops *ops, const RotationState *state)
 {
     g_autoptr(GError) error = NULL;
 
     unlink(ROTATION_MISSED_FILE);
-    if (state->phase == ROTATION_SWITCH ? rotation_complete_switch(ops, &error)
-                                        : clean_up(ops, &error)) {
-        return 0;
+    if (rotation_tokens_commit(ops->cfs, &error) && rotation_holders_commit(ops->cfs, &error)
+        && (state->phase == ROTATION_SWITCH ? rotation_complete_switch(ops, &error)
+                                            : clean_up(ops, &error))) {
+        return start_if_due(upkeep, ops, state);
     }
     if (g_error_matches(error, Q_ERROR, Q_ERROR_BUSY)
         || g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
@@ -84,20 +164,12 @@ static JsonObject *
 request_status(const CorosyncNode *peer, const char **address)
 {
     for (int link = 0; link < COROSYNC_LINKS; link++) {
-        if (peer->addr[link] == NULL) {
-            continue;
-        }
-        g_autoptr(JoinClient) client = join_client_new(peer->addr[link], NULL);
-        g_autofree char *fingerprint = join_client_look(client, NULL);
-        if (fingerprint == NULL) {
-            continue;
-        }
-        join_client_trust(client, fingerprint);
-        g_autoptr(JsonNode) status =
-            join_client_call(client, "GET", "/cluster/config/key-id", NULL, NULL);
-        if (status != NULL && JSON_NODE_HOLDS_OBJECT(status)) {
+        JsonObject *status =
+            peer->addr[link] != NULL ? rotation_key_status_at(peer->addr[link]) : NULL;
+
+        if (status != NULL) {
             *address = peer->addr[link];
-            return json_node_dup_object(status);
+            return status;
         }
     }
     return NULL;
@@ -106,15 +178,31 @@ request_status(const CorosyncNode *peer, const char **address)
 static bool
 load_staged_key(Ops *ops, const char *staged_id, GError **error)
 {
-    g_autoptr(QFileLock) lock = rotation_lock_files(error);
+    g_autoptr(QFileLock) lock = corosync_key_lock(error);
     g_autofree char *id = corosync_key_file_id(COROSYNC_STAGED_KEY_FILE);
 
     if (lock == NULL || !g_str_equal(id, staged_id) || cfs_quorate(ops->cfs, NULL)) {
         return lock != NULL;
     }
     q_notice("the cluster has changed to a new Corosync key: loading it");
-    return rotation_install_key(error)
-           && (!q_service_running(COROSYNC_SERVICE) || rotation_reload(error));
+    return corosync_key_install(error)
+           && (!q_service_running(COROSYNC_SERVICE) || corosync_key_reload(error));
+}
+
+static void
+restore_previous_key(Ops *ops, const char *id)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(QFileLock) lock = corosync_key_lock(&error);
+
+    if (cfs_quorate(ops->cfs, NULL)) {
+        return;
+    }
+    q_notice("the cluster has returned to its previous Corosync key: loading it");
+    if (lock == NULL || !corosync_key_discard(id, &error)
+        || (q_service_running(COROSYNC_SERVICE) && !corosync_key_reload(&error))) {
+        q_warn("key rotation: %s; retrying", error->message);
+    }
 }
 
 static void
@@ -138,6 +226,7 @@ regain_quorum(Ops *ops, const RotationState *state, const CorosyncConf *conf)
     g_autoptr(GArray) peers = corosync_conf_nodes(conf);
     g_autofree char *own_id = corosync_key_file_id(COROSYNC_KEY_FILE);
     g_autofree char *staged_id = corosync_key_file_id(COROSYNC_STAGED_KEY_FILE);
+    g_autofree char *previous_id = corosync_key_file_id(COROSYNC_PREVIOUS_KEY_FILE);
     g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
     g_autoptr(GError) error = NULL;
     const char *ahead = NULL;
@@ -153,11 +242,17 @@ regain_quorum(Ops *ops, const RotationState *state, const CorosyncConf *conf)
         if (*id == '\0') {
             continue;
         }
+        int64_t serial = q_json_int(status, "serial", 0);
+        if (!q_json_bool(status, "switching", true) && !g_str_equal(id, own_id)
+            && rotation_must_restore(state, previous_id, id, serial)) {
+            restore_previous_key(ops, own_id);
+            return;
+        }
         g_strv_builder_add(builder, id);
         /* Corosync exits if corosync.conf has changed too, and old certificates cannot fetch it. */
         bool is_excluded = (!g_str_equal(id, own_id) && !g_str_equal(id, staged_id))
                            || !q_service_running(COROSYNC_SERVICE);
-        if (is_excluded && ahead == NULL && q_json_int(status, "serial", 0) > state->serial) {
+        if (is_excluded && ahead == NULL && serial > state->serial) {
             ahead = address;
         }
     }
@@ -205,5 +300,5 @@ rotation_upkeep(RotationUpkeep *upkeep, Ops *ops)
         return keep_without_quorum(upkeep, ops, state);
     }
     upkeep->due_ms = 0;
-    return keep_with_quorum(ops, state);
+    return keep_with_quorum(upkeep, ops, state);
 }

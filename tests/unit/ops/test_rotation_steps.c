@@ -12,6 +12,8 @@ typedef struct {
     bool is_on;
     int staged, installed, loaded;
     int64_t seen_serial;
+    int previous;
+    bool is_read_only; /* it has staged a key, and cannot install it */
 } Node;
 
 typedef struct {
@@ -32,6 +34,7 @@ typedef struct {
     int node;
     char *id;
     int key, ca, ticket;
+    bool has_failed; /* its last action */
 } Task;
 
 typedef enum { KILL, POWER_CUT, OTHER_POWER_CUT, FAILURE, DEPARTURE, RETURN, FAULTS } Fault;
@@ -86,8 +89,28 @@ assert_all_have_seen(const World *world, int64_t serial)
     }
 }
 
+/* What quorate-cfsd does. Returns: whether the node has installed the key that is due */
+static bool
+keep_files(Node *node, const RotationState *state)
+{
+    g_autofree char *installed = g_strdup_printf("%d", node->installed);
+    g_autofree char *staged = g_strdup_printf("%d", node->staged);
+    RotationFiles files = rotation_files(state, installed, staged);
+
+    if (files == ROTATION_FILES_RESTORE) {
+        node->installed =
+            g_str_equal(installed, state->undone_key_id) ? node->previous : node->installed;
+        node->staged = g_str_equal(staged, state->undone_key_id) ? 0 : node->staged;
+    } else if (files == ROTATION_FILES_INSTALL && node->staged == key_of(state)
+               && !node->is_read_only) {
+        node->previous = node->installed;
+        node->installed = node->staged;
+    }
+    return node->installed == key_of(state);
+}
+
 static void
-change_nodes(World *world, const Task *task, RotationActionKind kind, const RotationState *state)
+change_nodes(World *world, Task *task, RotationActionKind kind, const RotationState *state)
 {
     bool online[NODES];
 
@@ -102,8 +125,9 @@ change_nodes(World *world, const Task *task, RotationActionKind kind, const Rota
             g_assert_cmpint(node->staged, ==, key_of(state));
         } else if (online[i] && kind == ROTATION_DO_INSTALL_KEY) {
             g_assert_cmpint(state->phase, ==, ROTATION_SWITCH);
-            g_assert_cmpint(node->staged, ==, key_of(state));
-            node->installed = node->staged;
+            task->has_failed |= !keep_files(node, state);
+        } else if (online[i] && kind == ROTATION_DO_UNDO_SWITCH) {
+            keep_files(node, state);
         } else if (online[i] && kind == ROTATION_DO_RELOAD) {
             g_assert_cmpint(node->installed, ==, key_of(state)); /* the ring does not split */
             node->loaded = node->installed;
@@ -154,14 +178,14 @@ step(World *world, Task *task, const GError *failure)
 {
     g_autoptr(RotationState) state = rotation_state_parse(world->state);
     char online[NODES + 1] = "";
-    RotationFacts facts = { failure, world->conf_version, online };
+    g_autoptr(GError) not_installed = g_error_new(Q_ERROR, Q_ERROR_IO, "not installed");
+    RotationFacts facts = { task->has_failed ? not_installed : failure, world->conf_version, online,
+                            .can_undo = true };
 
     for (int i = 0; i < NODES; i++) {
-        bool has_key = is_online(world, i) && world->nodes[i].staged == key_of(state);
-
         online[i] = is_online(world, i) ? '1' : '0';
-        *(i == task->node ? &facts.has_key : &facts.others_have_key) |= has_key;
     }
+    task->has_failed = false;
     RotationAction action = rotation_step(&task->run, state, &facts);
     if (action.kind == ROTATION_DO_CLAIM) {
         task->key = task->ca = task->ticket = 0;
@@ -170,13 +194,14 @@ step(World *world, Task *task, const GError *failure)
         g_free(state->key_id);
         state->key_id = g_strdup_printf("%d", task->key);
     }
-    change_nodes(world, task, action.kind, state);
+    task->key = action.kind == ROTATION_DO_UNDO_SWITCH ? 0 : task->key;
     change_certificates(world, task, action.kind, state);
     if (action.commits != ROTATION_NONE) {
         rotation_apply(&task->run, action, &facts, state);
         g_free(world->state);
         world->state = rotation_state_format(state);
     }
+    change_nodes(world, task, action.kind, state);
     return action.kind != ROTATION_DO_EXIT;
 }
 
@@ -371,6 +396,93 @@ test_failures_end(void)
     }
 }
 
+/* A restart of Corosync loads the installed key. */
+static void
+test_undo(void)
+{
+    World world = world_new(7);
+    Task task = task_new(0, false);
+
+    world.nodes[2].is_read_only = true;
+    for (int i = 0; step(&world, &task, NULL); i++) {
+        g_assert_cmpint(i, <, STEPS_MAX);
+    }
+    g_assert_error(task.run.failure, Q_ERROR, Q_ERROR_IO);
+    for (int i = 0; i < NODES; i++) {
+        g_assert_cmpint(world.nodes[i].installed, ==, OLD);
+        g_assert_cmpint(world.nodes[i].loaded, ==, OLD);
+        g_assert_cmpint(world.nodes[i].staged, ==, 0);
+    }
+    world.nodes[2].is_read_only = false;
+    run_task(&world, 1, false);
+    assert_rotated(&world);
+    task_clear(&task);
+}
+
+static void
+test_must_restore(void)
+{
+    g_autoptr(RotationState) switched = rotation_state_parse("{\"phase\":\"switch\",\"serial\":3}");
+    g_autoptr(RotationState) later = rotation_state_parse("{\"phase\":\"trust\",\"serial\":4}");
+
+    g_assert_true(rotation_must_restore(switched, "1", "1", 4));
+    g_assert_false(rotation_must_restore(switched, "1", "1", 2)); /* the peer has missed it */
+    g_assert_false(rotation_must_restore(switched, "1", "3", 9));
+    g_assert_false(rotation_must_restore(switched, "", "", 4));
+    g_assert_false(rotation_must_restore(later, "1", "1", 9));
+}
+
+static void
+test_departures(void)
+{
+    /* The members in turn, and the nodes whose former host has the keys afterwards. */
+    static const char *const cases[][2] = {
+        { "a a,b b,a a,b,c", "" },   { "a,b,c a,b", "c" },     { "a,b a,b,c a,b", "c" },
+        { "a,b,c a,b a,b,c", "c" },  { "a,b a,b,b+", "" },     { "a,b a,b,b+ a,b", "b" },
+        { "a,b a a,b,b+ a,b", "b" }, { "a,b,c a,b a", "b,c" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_auto(GStrv) turns = g_strsplit(cases[i][0], " ", -1);
+        g_autoptr(RotationState) state = rotation_state_parse("");
+
+        g_test_message("%s", cases[i][0]);
+        for (char **turn = turns; *turn != NULL; turn++) {
+            g_auto(GStrv) members = g_strsplit(*turn, ",", -1);
+
+            rotation_note_members(state, (const char *const *)members);
+            g_assert_false(rotation_note_members(state, (const char *const *)members));
+        }
+        g_assert_cmpstr(state->departed, ==, cases[i][1]);
+    }
+}
+
+/* Only the last commit ends it, and one rotation serves two tasks. */
+static void
+test_due(void)
+{
+    World world = world_new(7);
+    Task first = task_new(0, false), second = task_new(1, false);
+    RotationFacts facts = { .conf_version = 7, .online = "", .is_owner_running = true };
+    RotationActionKind waits = ROTATION_DO_PAUSE;
+
+    g_free(world.state);
+    world.state = g_strdup("{\"departed\":\"n3\"}");
+    first.run.was_due = second.run.was_due = true;
+    while (step(&world, &first, NULL)) {
+        g_autoptr(RotationState) state = rotation_state_parse(world.state);
+
+        g_assert_cmpint(rotation_is_due(state), ==, state->phase != ROTATION_DONE);
+        waits = rotation_step(&second.run, state, &facts).kind;
+        g_assert_cmpint(waits, ==, rotation_is_due(state) ? ROTATION_DO_PAUSE : ROTATION_DO_EXIT);
+    }
+    g_assert_cmpint(waits, ==, ROTATION_DO_EXIT);
+    g_assert_no_error(second.run.failure);
+    assert_rotated(&world);
+    task_clear(&first);
+    task_clear(&second);
+}
+
 static void
 test_must_load(void)
 {
@@ -410,6 +522,10 @@ main(int argc, char **argv)
     g_test_add_func("/ops/rotation/without-cluster", test_without_cluster);
     g_test_add_func("/ops/rotation/one-task", test_one_task);
     g_test_add_func("/ops/rotation/failures-end", test_failures_end);
+    g_test_add_func("/ops/rotation/undo", test_undo);
+    g_test_add_func("/ops/rotation/must-restore", test_must_restore);
+    g_test_add_func("/ops/rotation/departures", test_departures);
+    g_test_add_func("/ops/rotation/due", test_due);
     g_test_add_func("/ops/rotation/must-load", test_must_load);
     g_test_add_func("/ops/rotation/state", test_state);
     return g_test_run();

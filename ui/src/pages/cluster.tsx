@@ -64,7 +64,6 @@ const join = () =>
             { name: 'link0', label: t('Address of link 0'), placeholder: t('address of this node') },
             { name: 'link1', label: t('Address of link 1'), placeholder: t('none') },
             { name: 'replace', label: t('Replace the dead member of the same name'), kind: 'check' },
-            { name: 'rotate-keys', label: t('Replace the keys that the old host knows'), kind: 'check' },
             dryRunField(),
         ],
         preview: () => <Preflight action="join" />,

@@ -998,7 +998,6 @@ export const de: Record<string, string> = {
     'Only check, change nothing': 'Nur prüfen, nichts ändern',
     'Replace {node}': '{node} ersetzen',
     'Replace the dead member of the same name': 'Ausgefallenes Mitglied gleichen Namens ersetzen',
-    'Replace the keys that the old host knows': 'Schlüssel ersetzen, die der alte Host kennt',
     'Install the new host under the same name, and import its pools first.':
         'Den neuen Host unter demselben Namen installieren und zuerst seine Pools importieren.',
     'This node becomes a single node with an empty configuration. All users must log in again.':

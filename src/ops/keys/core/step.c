@@ -1,6 +1,6 @@
 #include "ops/keys/core/step.h"
 
-enum { ACTIONS_MAX = 7 };
+enum { ACTIONS_MAX = 8 };
 
 /* clang-format off */
 static const RotationAction plans[ROTATION_DONE][ACTIONS_MAX] = {
@@ -10,12 +10,12 @@ static const RotationAction plans[ROTATION_DONE][ACTIONS_MAX] = {
         { ROTATION_DO_ENTER_SWITCH,     ROTATION_SWITCH },
     },
     [ROTATION_SWITCH] = {
-        { ROTATION_DO_STAGE_KEY }, /* a node may have come online */
         { ROTATION_DO_INSTALL_KEY },
         { ROTATION_DO_RELOAD },
         { ROTATION_DO_END_SWITCH,       ROTATION_TRUST },
     },
     [ROTATION_TRUST] = {
+        { ROTATION_DO_CHECK_NODES },
         { ROTATION_DO_TRUST_CA,         ROTATION_TRUST },
         { ROTATION_DO_AWAIT_NODES },
         { ROTATION_DO_AWAIT_MIGRATIONS },
@@ -72,6 +72,18 @@ handle_failure(RotationRun *run, const GError *failure)
     return (RotationAction){ ROTATION_DO_PAUSE };
 }
 
+/* A node that has not installed the key is online, so the ring still uses the old one. The others
+ * return to that key, because they could not rejoin after a restart of Corosync. */
+static RotationAction
+undo_switch(RotationRun *run, const GError *failure)
+{
+    if (++run->undone >= ROTATION_SWITCHES) {
+        run->failure = g_error_copy(failure);
+    }
+    run->next = 0;
+    return (RotationAction){ ROTATION_DO_UNDO_SWITCH, ROTATION_STAGE };
+}
+
 /* A host that has left since the rotation began may know the new keys. */
 static bool
 is_outdated(const RotationState *state, const RotationFacts *facts)
@@ -95,23 +107,25 @@ claim(RotationRun *run, const RotationState *state, const RotationFacts *facts)
     if (!rotation_is_unfinished(state)) {
         return claim_from_start(run, facts);
     }
-    if (facts->is_owner_running || (is_switch && !facts->has_key && facts->others_have_key)) {
+    if (facts->is_owner_running) {
         /* quorate-apid completes an interrupted switch within seconds. */
-        if (is_switch && !run->only_switch && ++run->failures < ROTATION_TRIES) {
+        int waits_max = run->was_due ? ROTATION_WAITS : is_switch ? ROTATION_TRIES : 0;
+
+        if (!run->only_switch && ++run->waits < waits_max) {
             return (RotationAction){ ROTATION_DO_PAUSE };
         }
         q_set_error(&run->failure, Q_ERROR_BUSY, "a key rotation is running on node '%s'",
                     state->node);
         return exit_action;
     }
-    if (is_outdated(state, facts) || (is_switch && !facts->has_key)) {
+    if (is_outdated(state, facts)) {
         return claim_from_start(run, facts);
     }
     return (RotationAction){ ROTATION_DO_CLAIM, state->phase };
 }
 
-RotationAction
-rotation_step(RotationRun *run, const RotationState *state, const RotationFacts *facts)
+static RotationAction
+choose(RotationRun *run, const RotationState *state, const RotationFacts *facts)
 {
     bool is_owner = g_str_equal(state->run, run->id);
 
@@ -120,7 +134,8 @@ rotation_step(RotationRun *run, const RotationState *state, const RotationFacts 
                     "a newer release has begun a key rotation: complete it on an upgraded node");
         return exit_action;
     }
-    if ((is_owner && state->phase == ROTATION_DONE)
+    if (run->failure != NULL || (is_owner && state->phase == ROTATION_DONE)
+        || (run->was_due && !rotation_is_due(state))
         || (run->only_switch && state->phase != ROTATION_SWITCH)) {
         return exit_action;
     }
@@ -131,7 +146,9 @@ rotation_step(RotationRun *run, const RotationState *state, const RotationFacts 
     }
     run->has_claimed = is_owner;
     if (facts->failure != NULL) {
-        return handle_failure(run, facts->failure);
+        return run->last == ROTATION_DO_INSTALL_KEY && facts->can_undo
+                   ? undo_switch(run, facts->failure)
+                   : handle_failure(run, facts->failure);
     }
     if (!is_owner) {
         return claim(run, state, facts);
@@ -146,6 +163,15 @@ rotation_step(RotationRun *run, const RotationState *state, const RotationFacts 
     }
     g_assert(run->next < ACTIONS_MAX && plans[run->phase][run->next].kind != ROTATION_DO_EXIT);
     return plans[run->phase][run->next++];
+}
+
+RotationAction
+rotation_step(RotationRun *run, const RotationState *state, const RotationFacts *facts)
+{
+    RotationAction action = choose(run, state, facts);
+
+    run->last = action.kind;
+    return action;
 }
 
 static void
@@ -166,6 +192,10 @@ rotation_apply(const RotationRun *run, RotationAction action, const RotationFact
         if (action.commits != ROTATION_SWITCH) {
             state->conf_version = facts->conf_version;
         }
+    } else if (action.kind == ROTATION_DO_UNDO_SWITCH) {
+        set_text(&state->undone_key_id, state->key_id);
+    } else if (action.kind == ROTATION_DO_END) {
+        set_text(&state->departed, "");
     }
     state->phase = action.commits;
     state->serial++;
@@ -177,4 +207,26 @@ rotation_must_load(const RotationState *state, const char *staged_id,
 {
     return (state->phase >= ROTATION_SWITCH && g_str_equal(state->key_id, staged_id))
            || g_strv_contains(installed_ids, staged_id);
+}
+
+bool
+rotation_must_restore(const RotationState *state, const char *previous_id, const char *peer_id,
+                      int64_t peer_serial)
+{
+    return state->phase == ROTATION_SWITCH && *previous_id != '\0'
+           && g_str_equal(previous_id, peer_id) && peer_serial > state->serial;
+}
+
+RotationFiles
+rotation_files(const RotationState *state, const char *installed_id, const char *staged_id)
+{
+    const char *undone_id = state->undone_key_id;
+
+    if (*undone_id != '\0'
+        && (g_str_equal(installed_id, undone_id) || g_str_equal(staged_id, undone_id))) {
+        return ROTATION_FILES_RESTORE;
+    }
+    return state->phase == ROTATION_SWITCH && !g_str_equal(installed_id, state->key_id)
+               ? ROTATION_FILES_INSTALL
+               : ROTATION_FILES_KEEP;
 }

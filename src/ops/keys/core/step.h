@@ -10,7 +10,9 @@
  * repeats the committed phase from its first action, with new secrets where none is in use yet.
  */
 
-#define ROTATION_TRIES 10 /* of one phase */
+#define ROTATION_TRIES 10            /* of one phase */
+constexpr int ROTATION_SWITCHES = 2; /* that a task undoes before it gives up */
+constexpr int ROTATION_WAITS = 150;  /* pauses while another task replaces the same keys */
 
 typedef enum {
     ROTATION_DO_EXIT,
@@ -19,10 +21,12 @@ typedef enum {
     ROTATION_DO_ANNOUNCE_KEY, /* creates Corosync's new key, and commits its id */
     ROTATION_DO_STAGE_KEY,    /* on every online node */
     ROTATION_DO_ENTER_SWITCH,
-    ROTATION_DO_INSTALL_KEY, /* on every online node */
+    ROTATION_DO_INSTALL_KEY, /* waits until every online node has done so */
+    ROTATION_DO_UNDO_SWITCH,
     ROTATION_DO_RELOAD,
     ROTATION_DO_END_SWITCH,
-    ROTATION_DO_TRUST_CA, /* also at the witness */
+    ROTATION_DO_CHECK_NODES, /* all respond */
+    ROTATION_DO_TRUST_CA,    /* also at the witness */
     ROTATION_DO_TRUST_TICKET_KEY,
     ROTATION_DO_AWAIT_NODES,      /* all have the last commit, and earlier requests have arrived */
     ROTATION_DO_AWAIT_MIGRATIONS, /* that began before; their QEMUs keep what they have loaded */
@@ -41,21 +45,21 @@ typedef struct {
     const GError *failure; /* (nullable): of the last action */
     int64_t conf_version;  /* of corosync.conf; 0: there is no cluster */
     const char *online;    /* any text that changes with the set of online nodes */
-
-    /* These are needed only while another task's rotation is unfinished. */
-    bool is_owner_running;
-    bool has_key, others_have_key; /* Corosync's new key; the others are the online nodes */
+    bool can_undo;         /* the cluster has ROTATION_CLUSTER_VERSION */
+    bool is_owner_running; /* needed only while another task's rotation is unfinished */
 } RotationFacts;
 
-/* Set the first three members, and zero the others. */
+/* Set the first four members, and zero the others. */
 typedef struct {
     const char *node, *id;
     bool only_switch; /* it completes ROTATION_SWITCH, and does nothing else */
+    bool was_due;     /* at its start; then another task's rotation serves as well */
 
     bool has_claimed;
     RotationPhase phase;
     guint next; /* of the actions of @phase */
-    int failures;
+    int failures, undone, waits;
+    RotationActionKind last;
     char *online;    /* when @phase began */
     GError *failure; /* (nullable): the result of the task */
 } RotationRun;
@@ -78,9 +82,20 @@ void rotation_apply(const RotationRun *run, RotationAction action, const Rotatio
  * @installed_ids: of the keys that it and the nodes that respond have installed
  *
  * For a node that has had no quorum for a while. A key is installed only after ROTATION_SWITCH was
- * committed, so every node ends up with it.
+ * committed. A node that learns that the phase was undone deletes its staged key.
  *
  * Returns: whether the node has to install and load its staged key
  */
 bool rotation_must_load(const RotationState *state, const char *staged_id,
                         const char *const *installed_ids);
+
+/** rotation_must_restore: likewise, whether the node has missed that ROTATION_SWITCH was undone.
+ *  @previous_id: of its previous key. @peer_id, @peer_serial: of a node that is in another phase */
+bool rotation_must_restore(const RotationState *state, const char *previous_id, const char *peer_id,
+                           int64_t peer_serial);
+
+typedef enum { ROTATION_FILES_KEEP, ROTATION_FILES_INSTALL, ROTATION_FILES_RESTORE } RotationFiles;
+
+/** rotation_files: what quorate-cfsd does with its node's key files. An id is "" without a file. */
+RotationFiles rotation_files(const RotationState *state, const char *installed_id,
+                             const char *staged_id);
