@@ -6,6 +6,7 @@
 #include "base/section_config.h"
 #include "base/text_encoding.h"
 #include "base/text_lines.h"
+#include "cluster/corosync_conf.h"
 #include "firewall/core/file.h"
 #include "guest/core/config.h"
 #include "guest/core/confine_rule.h"
@@ -65,6 +66,16 @@ has_section(const char *text, const char *types)
         }
     }
     return false;
+}
+
+static bool
+is_passive(const char *text, const char *unused)
+{
+    g_autoptr(CorosyncConf) conf = *text != '\0' ? corosync_conf_parse(text, nullptr) : nullptr;
+
+    return conf != nullptr && corosync_conf_link_count(conf) > 1
+           && g_str_equal(corosync_conf_link_mode(conf), "passive")
+           && !corosync_conf_has_priorities(conf);
 }
 
 static bool
@@ -217,6 +228,9 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "confine-off", { "pve/datacenter.cfg", NULL, has_confinement_off },
       "The cluster's confine: 0 moves to each VM, and is a finding for each",
       "To have the VMs confined, delete the cluster's option before the upgrade." },
+    { UPGRADE_FROM_0_5, "link-mode", { "pve/corosync.conf", NULL, is_passive },
+      "The link mode changes from 'passive' to 'active', in which Corosync sends over all links",
+      "After the upgrade, restart Corosync or reboot, one node at a time. To keep the mode, first give a link a knet_link_priority." },
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },

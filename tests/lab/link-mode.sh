@@ -42,8 +42,10 @@ on node2 qm create 100 --memory 32 --startup down=1 "${guest_idle[@]}" && on nod
     within 90 ha_has_started node2 100 && within 60 guest_runs_on 100 node2
 ok "an HA VM runs"
 history=$(lab history 100)
-on node1 ha-manager crm-command disarm-ha freeze > /dev/null && within 60 ha_says node1 disarmed && link_mode_write active && ! link_carries 1
-ok "a reload does not change the mode"
+on node1 touch /etc/pve/priv/conversion && within 60 lab_says "*= active" on node1 corosync-cmapctl -g totem.link_mode
+ok "the conversion after an upgrade sets the mode"
+on node1 ha-manager crm-command disarm-ha freeze > /dev/null && within 60 ha_says node1 disarmed && ! link_carries 1
+ok "a reload does not change it"
 soon 60 "*node 'node1' still uses*node 'node2' still uses*node 'node3' still uses*" "and the doctor knows it" advice
 corosync_restart_all && on node1 ha-manager crm-command arm-ha > /dev/null && within 30 link_carries 1
 ok "a restart of Corosync does"

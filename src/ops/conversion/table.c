@@ -8,6 +8,7 @@
 #include "guest/core/confine_rule.h"
 #include "ops/conversion/confine.h"
 #include "ops/conversion/encoding.h"
+#include "ops/conversion/corosync.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */
@@ -19,6 +20,8 @@ static const ConversionRow rows[] = {
     { "pve-compat", conversion_remove_compat },
     { GUEST_CONFINE_CONVERSION, conversion_confine },
     { "disk-lists", conversion_list_disks },
+    { "link-mode", conversion_link_mode },
+    { "former-hosts", conversion_former_hosts },
     {},
 };
 

@@ -4,6 +4,7 @@
 #include "sys/process.h"
 
 #define VM "pve/nodes/a/qemu-server/100.conf"
+#define TWO_LINKS "nodelist {\nnode {\nname: a\nring0_addr: 10.0.0.1\nring1_addr: 10.0.1.1\n}\n}\n"
 
 static void
 add_id(const char *id, const char *text, const char *remedy, gpointer ids)
@@ -45,6 +46,9 @@ test_files(void)
         { "pve/mapping/pci.cfg", "a\n\tmap id=1:2,iommugroup=3\n", "pci-mapping", "pci-mapping" },
         { "systemd/system/quorate-lrmd.service.d/a.conf", "[Service]\nLimitNOFILE=9\n", "drop-in", "drop-in" },
         { "pve/corosync.conf", "node {\nnodeid: 1\n}\n", "", "" },
+        { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: passive\n}\n", "link-mode", "link-mode" },
+        { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: active\n}\n", "", "" },
+        { "pve/corosync.conf", TWO_LINKS "totem {\ninterface {\nlinknumber: 1\nknet_link_priority: 5\n}\n}\n", "", "" },
         { "pve/domains.cfg", "openid: a\n", "", "" },
         { "vzdump.conf", "#script: a\n", "", "" },
         { "vzdump.conf", "script: /a\n", "backup-script", "backup-script" },
