@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/sorted.h"
 #include "sdn/dnsmasq.h"
+#include "sdn/forwarding.h"
 #include "sdn/frr.h"
 #include "sdn/kernel.h"
 #include "sdn/nat.h"
@@ -24,6 +25,7 @@ enum {
     SETTLE_MAX_MS = 2000,
     RETRY_MS = 3000,
     FRR_RETRY_MS = 15000,
+    IPV6_POLL_MS = 2000, /* for the setting of forwarding, while a zone needs it */
 };
 
 /* What the main thread has handed over. Texts are "" for an absent file and NULL if unchanged. */
@@ -55,6 +57,7 @@ struct SdnAgent {
     int64_t due_ms, pass_ms;    /* of the next pass over the devices, 0: none; of the last one */
     char *frr_failure;
     int64_t frr_retry_ms;
+    int ipv6_forwarding; /* the setting after the last pass */
 };
 
 /* ------------------------------------------------------------------ devices */
@@ -63,7 +66,7 @@ static void
 open_monitor(SdnAgent *agent)
 {
     unsigned groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE
-                      | RTMGRP_IPV6_ROUTE | RTMGRP_NEIGH;
+                      | RTMGRP_IPV6_ROUTE | RTMGRP_NEIGH | 1U << (RTNLGRP_IPV4_NETCONF - 1);
     g_autoptr(GError) error = NULL;
 
     agent->monitor = netlink_monitor_open(groups, &error);
@@ -189,8 +192,7 @@ update_devices(SdnAgent *agent, GError **error)
         if (!has_work(agent->plan, host)) {
             g_clear_pointer(&agent->monitor, mnl_socket_close);
         }
-        return sdn_kernel_forward(agent->plan, error)
-               || q_prefix_error(error, "cannot switch forwarding on: ");
+        return true;
     }
     g_assert_not_reached();
 }
@@ -278,9 +280,10 @@ update_services(SdnAgent *agent)
     if (agent->plan != NULL) {
         sdn_dnsmasq_update(agent->dnsmasq, agent->plan, agent->ipam, status->faults);
         g_hash_table_foreach(agent->plan->faults, carry_fault, status->faults);
-        if (!sdn_nat_update(agent->nat, agent->plan->nat, &error)) {
+        if (!sdn_forwarding_update(agent->nat, agent->plan, &error)) {
             fail_all(status, agent->plan->nat_owners, error->message);
         }
+        agent->ipv6_forwarding = sdn_forwarding_ipv6_setting();
         update_frr(agent, status);
     }
     if (status->failure != NULL || g_hash_table_size(status->faults) > 0) {
@@ -387,8 +390,15 @@ work(gpointer data)
             [DNSMASQ] = { agent->plan != NULL ? sdn_dnsmasq_fd(agent->dnsmasq) : -1, POLLIN },
         };
         bool has_timer = agent->due_ms != 0 && agent->config != NULL;
+        bool polls_ipv6 = agent->plan != NULL && agent->plan->forward_ipv6;
 
-        poll(set, SOURCES, has_timer ? (int)MAX(agent->due_ms - q_clock_mono_ms(), 0) : -1);
+        poll(set, SOURCES,
+             has_timer    ? (int)MAX(agent->due_ms - q_clock_mono_ms(), 0)
+             : polls_ipv6 ? IPV6_POLL_MS
+                          : -1);
+        if (polls_ipv6 && sdn_forwarding_ipv6_setting() != agent->ipv6_forwarding) {
+            schedule(agent, 0);
+        }
         if (set[INBOX].revents != 0 && !read_inbox(agent)) {
             return NULL;
         }

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "sdn/kernel.h"
+#include "sdn/forwarding.h"
 #include "sdn/node.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -151,9 +151,9 @@ load(bool is_needed, bool is_changed, GError **error)
         return !is_needed || (!is_changed && control("start", NULL)) || control("restart", error);
     }
     /* zebra lists "no ip forwarding" as configuration, and a reload removes what the file lacks. */
-    SdnForwarding forwarding = sdn_kernel_save_forwarding();
+    SdnForwarding forwarding = sdn_forwarding_save();
     bool reloaded = RUN(&failed, PROGRAMS "frr-reload.py", "--reload", CONF);
-    if (!sdn_kernel_restore_forwarding(forwarding, error)) {
+    if (!sdn_forwarding_restore(forwarding, error)) {
         return false;
     }
     if (reloaded) {

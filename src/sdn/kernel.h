@@ -19,15 +19,8 @@ JsonArray *sdn_kernel_routes(uint32_t table, GError **error);
  *  Returns: the number of steps that were taken */
 guint sdn_kernel_apply(SdnPlan *plan, const GArray *steps);
 
-/** sdn_kernel_forward: switches forwarding on where @plan needs it; never off. */
-bool sdn_kernel_forward(const SdnPlan *plan, GError **error);
-
-/* Around a program that switches forwarding on as a side effect. */
-typedef struct {
-    bool ipv4, ipv6;
-} SdnForwarding;
-SdnForwarding sdn_kernel_save_forwarding(void);
-bool sdn_kernel_restore_forwarding(SdnForwarding saved, GError **error);
+int sdn_kernel_read_sysctl(const char *path); /* -1 if it cannot be read */
+bool sdn_kernel_write_sysctl(const char *path, int value, GError **error);
 
 /** sdn_kernel_set_port: sets the flags of a bridge's port.
  *  @mac: (nullable): gets a static forwarding entry to it */

@@ -13,11 +13,7 @@
 #include "sys/file.h"
 #include "sys/log.h"
 
-#define FORWARD_IPV4 "/proc/sys/net/ipv4/ip_forward"
-#define IPV6_SETTINGS "/proc/sys/net/ipv6/conf"
-#define FORWARD_IPV6 IPV6_SETTINGS "/all/forwarding"
-
-enum { SYSCTL_MAX_BYTES = 32, ACCEPT_RA_WHILE_FORWARDING = 2 };
+enum { SYSCTL_MAX_BYTES = 32 };
 
 static bool
 run(Netlink *netlink, GError **error)
@@ -52,8 +48,8 @@ index_of(const char *name, GError **error)
 
 /* ------------------------------------------------------------------ sysctls */
 
-static bool
-write_sysctl(const char *path, int value, GError **error)
+bool
+sdn_kernel_write_sysctl(const char *path, int value, GError **error)
 {
     g_autofree char *text = g_strdup_printf("%d\n", value);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -66,8 +62,8 @@ write_sysctl(const char *path, int value, GError **error)
     return done || q_set_error_errno(error, reason, "%s", path);
 }
 
-static int
-read_sysctl(const char *path)
+int
+sdn_kernel_read_sysctl(const char *path)
 {
     g_autofree char *text = q_file_read(path, SYSCTL_MAX_BYTES, NULL, NULL);
 
@@ -81,52 +77,7 @@ set_sysctl(const SdnStep *step, GError **error)
     g_autofree char *path = g_strdup_printf("/proc/sys/net/%.*s/conf/%s%s", family, step->setting,
                                             step->device, step->setting + family);
 
-    return write_sysctl(path, step->value, error);
-}
-
-/* With accept_ra 1, forwarding would cost the host the default route that it has learnt. Our own
- * devices have 0, or no IPv6. */
-static bool
-keep_accepting_ra(GError **error)
-{
-    g_autoptr(GDir) devices = g_dir_open(IPV6_SETTINGS, 0, NULL);
-
-    for (const char *name; devices != NULL && (name = g_dir_read_name(devices)) != NULL;) {
-        g_autofree char *path = g_build_filename(IPV6_SETTINGS, name, "accept_ra", NULL);
-
-        if (read_sysctl(path) == 1 && !write_sysctl(path, ACCEPT_RA_WHILE_FORWARDING, error)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool
-sdn_kernel_forward(const SdnPlan *plan, GError **error)
-{
-    return (!plan->forward_ipv4 || read_sysctl(FORWARD_IPV4) != 0
-            || write_sysctl(FORWARD_IPV4, 1, error))
-           && (!plan->forward_ipv6 || read_sysctl(FORWARD_IPV6) != 0
-               || (keep_accepting_ra(error) && write_sysctl(FORWARD_IPV6, 1, error)));
-}
-
-SdnForwarding
-sdn_kernel_save_forwarding(void)
-{
-    SdnForwarding saved = { read_sysctl(FORWARD_IPV4) != 0, read_sysctl(FORWARD_IPV6) != 0 };
-
-    if (!saved.ipv6) {
-        keep_accepting_ra(NULL);
-    }
-    return saved;
-}
-
-bool
-sdn_kernel_restore_forwarding(SdnForwarding saved, GError **error)
-{
-    return (saved.ipv4 || read_sysctl(FORWARD_IPV4) == 0 || write_sysctl(FORWARD_IPV4, 0, error))
-           && (saved.ipv6 || read_sysctl(FORWARD_IPV6) == 0
-               || write_sysctl(FORWARD_IPV6, 0, error));
+    return sdn_kernel_write_sysctl(path, step->value, error);
 }
 
 /* ------------------------------------------------------------------ links */

@@ -105,7 +105,7 @@ sdn_nat_update(SdnNat *nat, const char *content, GError **error)
     nat->is_damaged = true;
     if (!q_file_write_atomic(SCRIPT, script->str, script->len, 0644, error)
         || !q_run_ok(argv, &(QRunOptions){ .timeout_ms = NFT_MS }, NULL, error)) {
-        return q_prefix_error(error, "cannot load the SNAT rules: ");
+        return q_prefix_error(error, "cannot load the rules for forwarding and SNAT: ");
     }
     nat->is_damaged = false;
     g_free(nat->content);

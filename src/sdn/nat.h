@@ -1,7 +1,7 @@
 #pragma once
 #include "base/error.h"
 
-/* The nftables table for SNAT, which is restored when another program changes it. */
+/* The nftables table for forwarding and SNAT, which is restored when another program changes it. */
 typedef struct SdnNat SdnNat;
 
 SdnNat *sdn_nat_new(void);

@@ -41,6 +41,13 @@ is "$(sdn delete /vnets/web)" "*its IP set 'web-all' is used by firewall/cluster
 on node1 rm /etc/pve/firewall/cluster.fw
 probe node1 41 ip address add fd20::41/64 dev eth0 nodad
 within 20 probe_reaches node1 41 fd77::2;       ok "IPv6 is routed and masqueraded"
+on node1 sh -ec 'for n in 1 2; do ip link add "own$n" up type bridge; ip address add "fd3$n::1/64" dev "own$n" nodad; done'
+probe_add node1 51 own1 fd31::2/64 fd31::1 && probe_add node1 52 own2 fd32::2/64 fd32::1
+within 20 probe_reaches node1 41 fd32::2 && within 20 probe_reaches node1 51 fd31::1 && ! PING_S=3 probe_reaches node1 51 fd32::2; ok "but only for the zone"
+on node1 sysctl -qw net.ipv6.conf.all.forwarding=1
+within 20 probe_reaches node1 51 fd32::2;       ok "unless the administrator turns forwarding on"
+on node1 sh -ec 'sysctl -qw net.ipv6.conf.all.forwarding=0; ip link del own1; ip link del own2'
+within 20 probe_reaches node1 41 fd77::2;       ok "the zone keeps its forwarding when that is turned off"
 probe node1 43 ip route add default via 10.30.0.1 dev eth0 onlink
 within 10 probe_reaches node1 43 10.20.0.41;    ok "a /32 subnet is routed"
 probe node1 21 ip route add 10.77.0.1 dev eth0

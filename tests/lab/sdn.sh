@@ -77,6 +77,23 @@ soon 30 "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the n
 probe node2 23 sh -ec 'ip address add 10.20.0.51/24 dev eth0; ip route add default via 10.20.0.1'
 within 30 probe_reaches node2 23 10.77.0.3;     ok "SNAT reaches a host without a route back"
 
+# --- the gateway forwards only for its zone
+on node2 sh -ec 'for n in 1 2; do ip link add "own$n" up type bridge; ip address add "10.3$n.0.1/24" dev "own$n"; done
+    ip address add 10.33.0.1/24 dev own1; ip link set own1 type bridge nf_call_iptables 1'
+probe_add node2 31 own1 10.31.0.2/24 10.31.0.1 && probe_add node2 32 own2 10.32.0.2/24 10.32.0.1 &&
+    probe_add node2 33 own1 10.33.0.2/24 10.33.0.1 && probe_add node2 34 own1 10.31.0.4/24
+within 30 probe_reaches node2 23 10.32.0.2;     ok "the zone reaches the node's other networks"
+! probe_reaches node2 31 10.32.0.2;             ok "but the node does not route between those"
+! probe_reaches node2 31 10.33.0.2;             ok "nor between two subnets of one bridge"
+within 10 probe_reaches node2 31 10.31.0.4;     ok "bridged packets pass"
+on node2 sysctl -qw net.ipv4.conf.own1.forwarding=1 net.ipv4.conf.own2.forwarding=1
+within 10 probe_reaches node2 31 10.32.0.2;     ok "the administrator can turn forwarding on for devices"
+on node2 sysctl -qw net.ipv4.ip_forward=0
+within 10 probe_reaches node2 23 10.77.0.3 && ! probe_reaches node2 31 10.32.0.2; ok "turning it off ends that, and the zone keeps working"
+on node2 sysctl -qw net.ipv4.ip_forward=1
+within 10 probe_reaches node2 31 10.32.0.2 && probe_reaches node2 23 10.77.0.3; ok "it can be turned on for the whole node"
+on node2 sh -ec 'sysctl -qw net.ipv4.ip_forward=0; ip link del own1; ip link del own2'
+
 # --- placement
 on node1 qm start 100;                          ok "a VM starts on a vnet"
 is "$(on node1 qm migrate 100 node3 --online 2>&1)" "*vnet 'inner' is not available on node 'node3': zone 'lab' is limited to*" \

@@ -46,6 +46,8 @@ sdn_plan_free(SdnPlan *plan)
     g_array_unref(plan->vlans);
     g_array_unref(plan->routes);
     g_hash_table_unref(plan->kept);
+    g_free(plan->routed);
+    g_free(plan->host_macs);
     g_free(plan->nat);
     g_ptr_array_unref(plan->nat_owners);
     g_ptr_array_unref(plan->dhcp);

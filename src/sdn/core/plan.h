@@ -36,6 +36,8 @@ typedef struct {
     GHashTable
         *kept; /* set of the devices of zones and vnets with a fault: they stay as they are */
     bool forward_ipv4, forward_ipv6;
+    char *routed;    /* for nftables: the devices of the zones that this node routes */
+    char *host_macs; /* likewise: of the host's own devices that have an address */
 
     char *nat;             /* (nullable): the content of the nftables table */
     GPtrArray *nat_owners; /* subjects */

@@ -432,6 +432,7 @@ add_vrf(Planner *planner, Zone *zone)
     set_master(tunnel, bridge);
     zone->vrf = vrf;
     planner->plan->forward_ipv4 = true;
+    g_ptr_array_add(planner->plan->nat_owners, item->subject);
     if (!sdn_lists(item, "exitnodes", planner->host->node)) {
         close_vrf(planner, zone, 4);
         if (vrf->ipv6 && !planner->host->lacks_ipv6) {
@@ -548,6 +549,7 @@ add_subnet(Planner *planner, const Zone *zone, const SdnItem *subnet, SdnLink *b
     bridge->ipv6 |= is_ipv6;
     planner->plan->forward_ipv4 |= !is_ipv6;
     planner->plan->forward_ipv6 |= is_ipv6;
+    g_ptr_array_add(planner->plan->nat_owners, subnet->parent->subject);
     return true;
 }
 

@@ -109,6 +109,24 @@ has_snat(const SdnItem *zone)
     return rules->len > 0;
 }
 
+static char *
+list_host_macs(const SdnHost *host)
+{
+    GString *macs = g_string_new(NULL);
+
+    for (guint i = 0; i < host->links->len; i++) {
+        const SdnLink *link = host->links->pdata[i];
+        const uint8_t *mac = link->mac;
+
+        if (!link->ours && link->addresses->len > 0 && !sdn_link_is_guest_port(link)) {
+            g_string_append_printf(macs, "%s%02x:%02x:%02x:%02x:%02x:%02x",
+                                   macs->len > 0 ? ", " : "", mac[0], mac[1], mac[2], mac[3],
+                                   mac[4], mac[5]);
+        }
+    }
+    return g_string_free(macs, FALSE);
+}
+
 void
 plan_nat(Planner *planner)
 {
@@ -135,6 +153,8 @@ plan_nat(Planner *planner)
                                             zone->id));
         }
     }
+    planner->plan->routed = g_strndup(routed->str, MAX(routed->len, strlen(", ")) - strlen(", "));
+    planner->plan->host_macs = list_host_macs(planner->host);
     if (snat->len == 0 && forward->len == 0) {
         return;
     }

@@ -50,6 +50,7 @@ test_files(void)
         { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: active\n}\n", "", "" },
         { "pve/corosync.conf", TWO_LINKS "totem {\ninterface {\nlinknumber: 1\nknet_link_priority: 5\n}\n}\n", "", "" },
         { "pve/domains.cfg", "openid: a\n", "", "" },
+        { "pve/sdn/.running-config", "{\"gateway\":\"10.0.0.1\"}", "forwarding", "forwarding" },
         { "vzdump.conf", "#script: a\n", "", "" },
         { "vzdump.conf", "script: /a\n", "backup-script", "backup-script" },
         { "pve/jobs.cfg", "vzdump: a\n\tenabled 0\n\trepeat-missed 1\n", "", "" },
