@@ -66,8 +66,7 @@ set_tls(LDAP *ldap, const QSection *realm)
 static LDAP *
 connect_to(const QSection *realm, const char *server, GError **error)
 {
-    const char *mode =
-        q_section_get(realm, "mode", q_section_get_bool(realm, "secure", false) ? "ldaps" : "ldap");
+    const char *mode = realm_mode(realm);
     bool ldaps = strcmp(mode, "ldaps") == 0;
     bool brackets = strchr(server, ':') != NULL && server[0] != '[';
     g_autofree char *uri = g_strdup_printf(

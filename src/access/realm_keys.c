@@ -27,7 +27,7 @@ const RealmKey realm_keys[] = {
     { "groups-claim",      FOR_OPENID,    REALM_STRING,  256,  NULL, "Claim that names groups." },
     { "groups-overwrite",  FOR_OPENID,    REALM_BOOLEAN, 0,    "0",  "Replace the user's groups with those that the provider names." },
     { "issuer-url",        FOR_OPENID,    REALM_STRING,  256,  NULL, "Issuer URL of the provider." },
-    { "mode",              FOR_DIRECTORY, REALM_ENUM,    0,    "ldap", "Encryption of the connection." },
+    { "mode",              FOR_DIRECTORY, REALM_ENUM,    0,    "ldap+starttls", "Encryption of the connection; ldap has none. On the ports 636 and 3269 the default is ldaps." },
     { "port",              FOR_DIRECTORY, REALM_INTEGER, 0,    NULL, "Port of the servers." },
     { "prompt",            FOR_OPENID,    REALM_STRING,  0,    NULL, "Whether the provider prompts for login or consent again." },
     { "query-userinfo",    FOR_OPENID,    REALM_BOOLEAN, 0,    "1",  "Query the provider's userinfo endpoint." },
@@ -42,7 +42,7 @@ const RealmKey realm_keys[] = {
     { "user_attr",         FOR_LDAP,      REALM_STRING,  256,  NULL, "Attribute with a user's name." },
     { "user_classes",      FOR_DIRECTORY, REALM_STRING,  0,    DIRECTORY_USER_CLASSES, "Object classes of users." },
     { "username-claim",    FOR_OPENID,    REALM_STRING,  0,    NULL, "Claim that is the user's name." },
-    { "verify",            FOR_DIRECTORY, REALM_BOOLEAN, 0,    "0",  "Check the server's certificate." },
+    { "verify",            FOR_DIRECTORY, REALM_BOOLEAN, 0,    "1",  "Check the server's certificate." },
 };
 
 const RealmType realm_types[] = {

@@ -71,3 +71,10 @@ realms_client_key(const QSection *realm)
 
     return written != NULL ? g_strdup(written) : q_file_read(path, FILE_MAX_BYTES, NULL, NULL);
 }
+
+const char *
+realm_mode(const QSection *realm)
+{
+    return q_section_get(realm, "mode",
+                         q_section_get_bool(realm, "secure", false) ? "ldaps" : "ldap");
+}

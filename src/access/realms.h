@@ -8,6 +8,10 @@
 QSectionConfig *realms_parse(const char *text);
 QSectionConfig *realms_read(void); /* as they stand now */
 
+/** realm_mode: of a directory: "ldap", "ldaps" or "ldap+starttls". A section without `mode` and
+ *  `secure` is unencrypted, as in Proxmox VE, so the API stores the default of a new realm. */
+const char *realm_mode(const QSection *realm);
+
 /** realms_password_file: (transfer full): "priv/realm/REALM.pw": of the account that searches */
 char *realms_password_file(const char *realm);
 

@@ -163,3 +163,15 @@ root=$(on node1 pveum user token add root@pam all --privsep 0 --output-format js
 both_know
 is "$(api /nodes/node2/network -H "Authorization: PVEAPIToken=$root" | jq -r .changes)" "*+iface vmbr7*" "what is planned on another node is told"
 same "$(pids)" "$before" "the daemons are those of the beginning"
+
+# --- realms use TLS unless that is turned off
+tls() { on node1 pvesh get "/access/domains/$1" --output-format json | jq -r '"\(.mode) \(.verify)"'; }
+add_ad() { on node1 pveum realm add "$1" --type ad --domain example.org --server1 127.0.0.1 "${@:2}"; }
+add_ad office && add_ad ssl --port 636 && add_ad plain --mode ldap && add_ad trusting --verify 0 &&
+    on node1 sh -c 'printf "\nad: stored\n\tdomain example.org\n\tserver1 127.0.0.1\n" >> /etc/pve/domains.cfg' &&
+    on node1 pveum realm modify stored --comment old && on node1 pveum realm modify office --delete mode,verify
+same "$(tls office), $(tls ssl), $(tls plain), $(tls stored)" "ldap+starttls 1, ldaps 1, ldap null, null null" "a new realm uses TLS, and a stored one stays"
+realm_findings() { on node1 pvesh get /cluster/verdict --output-format json | jq -r '.findings[] | select(.kind | endswith("-realm")) | .kind + " " + .command' | cut -d ' ' -f 1,5 | sort | xargs; }
+same "$(realm_findings)" "unencrypted-realm plain unencrypted-realm stored unverified-realm trusting" "the verdict shows the exceptions"
+on node1 pveum realm modify stored --mode ldaps
+same "$(tls stored)" "ldaps 1" "a realm that gets TLS is verified"

@@ -46,6 +46,11 @@ ok "the directory is there"
 
 realm() { on node1 pveum realm "$1" corp "${@:2}" 2>&1; }
 where=(--type ldap --server1 127.0.0.1 --port 3890 --base_dn dc=example,dc=org --user_attr uid)
+search=(--bind_dn "uid=search,ou=staff,dc=example,dc=org" --password for-search --check-connection 1)
+! realm add "${where[@]}" "${search[@]}" > /dev/null; ok "a new realm does not accept a certificate of an unknown CA"
+mkdir "$folder/ca" && on node1 cp /etc/pve/pve-root-ca.pem "$folder/ca/lab.pem"
+realm add "${where[@]}" "${search[@]}" --capath "$folder/ca" && realm delete; ok "but one of a CA in its directory"
+where+=(--mode ldap)
 is "$(realm add "${where[@]}" --bind_dn uid=search,ou=staff,dc=example,dc=org --password wrong --check-connection 1)" "*Invalid credentials*" "a realm that does not work is not made if one asks for that"
 realm add "${where[@]}" --bind_dn uid=search,ou=staff,dc=example,dc=org --password for-search --check-connection 1
 ok "one that works is"
@@ -60,7 +65,7 @@ on node1 pveum user add bob@corp
 realm modify --filter '(!(uid=bob))'
 is "$(login bob@corp for-bob)" "*authentication failure*" "the filter holds"
 
-realm modify --mode ldap+starttls --verify 1
+realm modify --mode ldap+starttls
 is "$(login ada@corp for-ada)" "*authentication failure*" "a server that nobody vouches for gets no password"
 realm modify --capath /etc/pve/pve-root-ca.pem
 is "$(login ada@corp for-ada)" '*"ticket":"PVE:ada@corp:*' "one with a good certificate does"

@@ -250,6 +250,43 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
     return *error == NULL;
 }
 
+static bool
+has_mode(const QSection *section)
+{
+    return q_section_get(section, "mode", NULL) != NULL
+           || q_section_get(section, "secure", NULL) != NULL;
+}
+
+/* In the file, a missing key means no TLS and no verification. The defaults are therefore stored:
+ * for a new realm, for a key that is deleted, and when a stored realm gets TLS. */
+static bool
+apply_keys_with_tls(QSection *section, const RealmArgs *args, bool is_new, GError **error)
+{
+    enum { GLOBAL_CATALOG_TLS_PORT = 3269, LDAP_TLS_PORT = 636 };
+    bool needs_mode = is_new || has_mode(section);
+    bool needs_verify = is_new || q_section_get(section, "verify", NULL) != NULL
+                        || strcmp(realm_mode(section), "ldap") == 0;
+
+    if (!apply_keys(section, args, error)) {
+        return false;
+    }
+    if (!api_realm_has_key(q_section_type(section), "mode")) {
+        return true;
+    }
+    if (needs_mode && !has_mode(section)) {
+        int64_t port = q_section_get_int(section, "port", 0);
+
+        q_section_set(section, "mode",
+                      port == LDAP_TLS_PORT || port == GLOBAL_CATALOG_TLS_PORT ? "ldaps"
+                                                                               : "ldap+starttls");
+    }
+    if (needs_verify && strcmp(realm_mode(section), "ldap") != 0
+        && q_section_get(section, "verify", NULL) == NULL) {
+        q_section_set(section, "verify", "1");
+    }
+    return true;
+}
+
 /* Only one is offered first. */
 static void
 settle_default(QSectionConfig *config, const QSection *chosen)
@@ -293,7 +330,7 @@ apply(QSectionConfig *config, const Change *change, GError **error)
                                    args->realm)
                      : q_section_config_remove(config, args->realm);
     }
-    if (!apply_keys(section, args, error)) {
+    if (!apply_keys_with_tls(section, args, change->create, error)) {
         return false;
     }
     settle_default(config, section);

@@ -78,6 +78,7 @@ const PAGES: [RegExp, string][] = [
     [/^(watchdog|fence-device)/, '/dc/ha/fencing'],
     [/^(quorum-at-risk|overcommit|failover-unknown|survivors)/, '/dc/ha/what-if'],
     [/^disarmed/, '/dc/ha'],
+    [/-realm$/, '/dc/permissions/realms'],
     [/^unencrypted/, '/dc/options'],
     [/^replica/, '/dc/replication'],
 ];

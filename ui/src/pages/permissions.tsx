@@ -1,9 +1,19 @@
 import { Tabs } from '../parts/page.tsx';
 import { t } from '../words/words.ts';
 import { SecondFactors } from './factors.tsx';
-import { Records } from './records.tsx';
+import { Records, type Row } from './records.tsx';
 import { Ask, PermissionsOn } from './acl.tsx';
 import { Users } from './users.tsx';
+
+const isDirectory = (values: Row) => values.type === 'ldap' || values.type === 'ad';
+const usesTls = (values: Row) => isDirectory(values) && values.mode !== 'ldap';
+
+/** A new realm uses TLS. A stored one without these settings does not, and is verified once it gets TLS. */
+function impliedEncryption(realm?: Row): Row {
+    if (!realm) return { mode: 'ldap+starttls', verify: '1' };
+    const mode = realm.mode ?? (realm.secure ? 'ldaps' : 'ldap');
+    return isDirectory(realm) ? { mode, verify: mode === 'ldap' ? '1' : '0' } : {};
+}
 
 export function Permissions({ part }: { part: string | undefined }) {
     const tabs = [
@@ -69,6 +79,7 @@ export function Permissions({ part }: { part: string | undefined }) {
                     path="/access/domains"
                     fixed={['type']}
                     whole
+                    implied={impliedEncryption}
                     fields={() => [
                         {
                             name: 'type',
@@ -83,8 +94,31 @@ export function Permissions({ part }: { part: string | undefined }) {
                             name: 'server1',
                             label: t('Server'),
                             needed: true,
-                            when: (values) => /ldap|ad/.test(values.type ?? ''),
+                            when: isDirectory,
                         },
+                        {
+                            name: 'mode',
+                            label: t('Encryption'),
+                            kind: 'select',
+                            needed: true,
+                            options: [
+                                { value: 'ldap+starttls', text: 'STARTTLS' },
+                                { value: 'ldaps', text: 'LDAPS' },
+                                { value: 'ldap', text: t('none') },
+                            ],
+                            when: isDirectory,
+                        },
+                        {
+                            name: 'port',
+                            label: t('Port'),
+                            kind: 'number',
+                            min: 1,
+                            max: 65535,
+                            placeholder: t('by the encryption'),
+                            when: isDirectory,
+                        },
+                        { name: 'verify', label: t('Verify the certificate'), kind: 'check', when: usesTls },
+                        { name: 'capath', label: t('CA certificates'), placeholder: '/etc/ssl/certs', when: usesTls },
                         { name: 'base_dn', label: 'Base DN', needed: true, when: (values) => values.type === 'ldap' },
                         {
                             name: 'user_attr',

@@ -20,6 +20,7 @@ export function Records({
     more,
     rows: filter,
     whole = false,
+    implied = () => ({}),
 }: {
     what: string;
     id: string;
@@ -32,6 +33,8 @@ export function Records({
     rows?: (row: Row) => boolean;
     /** the list tells a part of each: all of it is read before it is changed, and can be deleted from */
     whole?: boolean;
+    /** what the form shows for settings that @row, or a new record, does not have */
+    implied?: (row?: Row) => Row;
 }) {
     const readAll = () => call(`GET ${path}`, path === '/access/users' ? { full: 1 } : {}) as Promise<Row[]>;
     const list = useLoad(readAll, [path]);
@@ -41,7 +44,7 @@ export function Records({
             title: t('Add: {what}', { what }),
             action: t('Add'),
             fields: all,
-            values: { enable: '1' },
+            values: { enable: '1', ...implied() },
             submit: (values) => call(`POST ${path}`, entered(values, all)).then(list.reload),
         });
     };
@@ -53,7 +56,11 @@ export function Records({
         openForm({
             title: `${what}: ${row[id]}`,
             fields: (await fields()).filter((field) => !fixed.includes(field.name)),
-            values: asValues({ ...row, ...(Array.isArray(row.groups) ? { groups: row.groups.join(',') } : {}) }),
+            values: asValues({
+                ...implied(row),
+                ...row,
+                ...(Array.isArray(row.groups) ? { groups: row.groups.join(',') } : {}),
+            }),
             submit: async (values, initial) => {
                 const changed = changes(values, initial);
                 if (whole)

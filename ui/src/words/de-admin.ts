@@ -135,6 +135,8 @@ export const deAdmin: Record<string, string> = {
         'Die Schnittstelle wird beim Anwenden der ausstehenden Änderungen entfernt.',
     '{node} changes its certificate at once. Open connections are not interrupted.':
         '{node} wechselt das Zertifikat sofort. Offene Verbindungen werden nicht unterbrochen.',
+    'Verify the certificate': 'Zertifikat prüfen',
+    'CA certificates': 'CA-Zertifikate',
     'Upload a certificate': 'Zertifikat hochladen',
     'Certificate chain (PEM)': 'Zertifikatskette (PEM)',
     'Private key (PEM)': 'Privater Schlüssel (PEM)',
