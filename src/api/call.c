@@ -7,6 +7,7 @@
 #include "api/await.h"
 #include "api/caution.h"
 #include "api/compat.h"
+#include "api/hidden_vms.h"
 #include "api/permission.h"
 #include "api/protection.h"
 #include "api/version_gate.h"
@@ -222,6 +223,13 @@ api_may(ApiCall *call, const char *path, const char *privileges)
            || (call->user != NULL
                && access_holds(call_users(call), call->user, path, (const char *const *)names,
                                false));
+}
+
+VmFilter *
+api_vm_filter(ApiCall *call)
+{
+    return call->user == nullptr || api_is_root(call) ? nullptr
+                                                      : vm_filter_new(call_users(call), call->user);
 }
 
 bool
@@ -505,7 +513,7 @@ bind_and_allow(ApiCall *call, JsonObject *raw, GError **error)
     if (refusal != NULL) {
         return q_propagate_error(error, &refusal);
     }
-    return true;
+    return api_hidden_vms_check_request(call, call->priv->args->texts, error);
 }
 
 /* The path of this call with its parameters in it, and the other parameters. */
@@ -790,6 +798,9 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         const char *node = elsewhere(&call);
         answer =
             node != NULL ? forward(&call, node, raw, error) : run_here(&call, raw, extra, error);
+        api_hidden_vms_remove(
+            &call, priv.args->texts,
+            (ApiResponseParts){ &answer, &priv.text, &priv.caution, &priv.statements }, error);
         api_error_normalize(error != NULL ? *error : NULL);
     }
     if (extra != NULL && extra->upid == NULL && answer != NULL && method->returns == API_UPID

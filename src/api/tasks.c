@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "access/core/user_cfg.h"
+#include "api/hidden_vms.h"
 #include "api/index.h"
 #include "task/list.h"
 #include "task/log.h"
@@ -102,10 +103,20 @@ static const ApiParam list_params[] = {
     { 0 },
 };
 
+typedef struct {
+    ApiCall *call;
+    VmFilter *vms; /* (nullable) */
+} Reader;
+
+/* Hidden VMs are left out here already, so that the pages are full and the total is right. */
 static bool
-entry_allowed(const TaskEntry *entry, gpointer call)
+entry_allowed(const TaskEntry *entry, gpointer data)
 {
-    return may(call, entry->upid, "Sys.Audit");
+    const Reader *reader = data;
+
+    return may(reader->call, entry->upid, "Sys.Audit")
+           && (reader->vms == nullptr || access_is_own(entry->upid->user, reader->call->user)
+               || vm_filter_find(reader->vms, "upid", entry->text) == 0);
 }
 
 static JsonNode *
@@ -114,6 +125,7 @@ list_run(ApiCall *call, const void *data, GError **error)
     const ListArgs *args = data;
     g_autofree char *id = args->vmid != 0 ? g_strdup_printf("%u", args->vmid) : NULL;
     bool active_only = strcmp(args->source, "active") == 0;
+    g_autoptr(VmFilter) vms = api_vm_filter(call);
     TaskQuery query = { .start = args->start,
                         .limit = args->limit,
                         .user = args->userfilter,
@@ -126,7 +138,7 @@ list_run(ApiCall *call, const void *data, GError **error)
                         .errors = args->errors,
                         .status = args->statusfilter,
                         .allowed = entry_allowed,
-                        .data = call };
+                        .data = &(Reader){ call, vms } };
     int64_t total;
     g_autoptr(GPtrArray) entries = task_list_query(&query, &total, error);
 
@@ -253,6 +265,22 @@ static const ApiParam log_params[] = {
     { 0 },
 };
 
+/* In the log of a task for several VMs, such as a backup, most lines do not name their VM. */
+static bool
+check_shared_log(ApiCall *call, const char *upid, GError **error)
+{
+    g_autoptr(VmFilter) filter = api_vm_filter(call);
+    uint32_t vmid;
+    int64_t total;
+
+    if (filter == nullptr || vm_filter_is_own_task(filter, upid, &vmid) || vmid != 0) {
+        return true;
+    }
+    g_autoptr(JsonNode) all = q_json_node_array(task_log_lines(upid, 0, 0, &total));
+    g_autoptr(JsonNode) visible = vm_filter_json(filter, all);
+    return json_node_equal(all, visible) || api_denied(error, "/vms", "VM.Audit");
+}
+
 static JsonNode *
 log_run(ApiCall *call, const void *data, GError **error)
 {
@@ -267,10 +295,13 @@ log_run(ApiCall *call, const void *data, GError **error)
         api_blame(error, "download", "cannot be used together with 'start' or 'limit'");
         return NULL;
     }
-    JsonArray *lines =
-        task_log_lines(args->upid, args->start, args->download ? 0 : args->limit, &total);
+    g_autoptr(JsonNode) lines = q_json_node_array(
+        task_log_lines(args->upid, args->start, args->download ? 0 : args->limit, &total));
+    if (!check_shared_log(call, args->upid, error)) {
+        return NULL;
+    }
     api_set_total(call, total);
-    return q_json_node_array(lines);
+    return g_steal_pointer(&lines);
 }
 
 static const ApiColumn log_columns[] = {

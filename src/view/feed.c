@@ -1,5 +1,6 @@
 #include "view/view_priv.h"
 #include <string.h>
+#include "access/core/vm_filter.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -69,6 +70,23 @@ part_for(const ViewFeed *feed, const ViewPart *part, const Listener *listener)
     return part->bare;
 }
 
+/* Returns: (transfer full) (nullable): the rows of @list that remain. Frees @list. */
+static char *
+without_hidden_vms(const ViewFeed *feed, const char *user, char *list)
+{
+    g_autoptr(VmFilter) filter = vm_filter_new(feed->users, user);
+
+    if (filter == nullptr) {
+        return list;
+    }
+    g_autoptr(JsonNode) all = q_json_parse(list, -1, nullptr);
+    g_autoptr(JsonNode) rest = all != nullptr ? vm_filter_json(filter, all) : nullptr;
+    g_free(list);
+    return rest != nullptr && json_array_get_length(json_node_get_array(rest)) > 0
+               ? q_json_text(rest, Q_JSON_COMPACT)
+               : nullptr;
+}
+
 /* Returns: (transfer full) (nullable): the data of @event as @listener may read it */
 static char *
 data_for(const ViewFeed *feed, const Event *event, const Listener *listener)
@@ -83,7 +101,11 @@ data_for(const ViewFeed *feed, const Event *event, const Listener *listener)
         }
     }
     g_string_append_c(out, ']');
-    return g_string_free(out, out->len == 2);
+    char *list = g_string_free(out, out->len == 2);
+    /* A resource has the privilege on its own VM, and `removed` must arrive. */
+    return list == nullptr || listener->user == nullptr || strcmp(event->type, "resource") == 0
+               ? list
+               : without_hidden_vms(feed, listener->user, list);
 }
 
 /* Who was disabled or deleted meanwhile, or has lost his token, is nobody at once. */
@@ -99,28 +121,26 @@ tell(const ViewFeed *feed, const Event *event, const Listener *listener)
 {
     g_autofree char *id = NULL;
     g_autofree char *data = NULL;
+    bool is_resync = event->parts->len == 0;
 
-    if (listener->types != NULL && !g_hash_table_contains(listener->types, event->type)) {
+    if (is_resync
+            ? listener->user == NULL || strcmp(listener->user, ACCESS_ROOT) == 0
+            : listener->types != NULL && !g_hash_table_contains(listener->types, event->type)) {
         return true;
     }
     if (is_nobody(feed, listener->user)) {
         return false;
     }
-    data = data_for(feed, event, listener);
+    data = is_resync ? g_strdup("[]") : data_for(feed, event, listener);
     id = g_strdup_printf("%s-%" G_GUINT64_FORMAT, feed->name, event->n);
     return data == NULL || listener->tell(event->type, id, data, listener->data);
 }
 
-void
-view_feed_tell(ViewFeed *feed, const char *type, GPtrArray *parts)
+static void
+add_event(ViewFeed *feed, const char *type, GPtrArray *parts)
 {
-    Event *event;
+    Event *event = g_new0(Event, 1);
 
-    if (parts->len == 0) {
-        g_ptr_array_unref(parts);
-        return;
-    }
-    event = g_new0(Event, 1);
     *event = (Event){ ++feed->last, type, parts, 0 };
     for (guint i = 0; i < parts->len; i++) {
         event->bytes += strlen(((ViewPart *)parts->pdata[i])->text);
@@ -137,6 +157,22 @@ view_feed_tell(ViewFeed *feed, const char *type, GPtrArray *parts)
         feed->kept_bytes -= oldest->bytes;
         event_free(oldest);
     }
+}
+
+void
+view_feed_tell(ViewFeed *feed, const char *type, GPtrArray *parts)
+{
+    if (parts->len == 0) {
+        g_ptr_array_unref(parts);
+        return;
+    }
+    add_event(feed, type, parts);
+}
+
+void
+view_feed_resync(ViewFeed *feed)
+{
+    add_event(feed, "resync", view_parts_new());
 }
 
 /* ------------------------------------------------------------------ listening */

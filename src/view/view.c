@@ -106,6 +106,11 @@ on_users(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     view->users = users;
     g_hash_table_remove_all(view->rights);
     g_mutex_unlock(&view->lock);
+    guint hash = g_str_hash(text != NULL ? text : "");
+    if (view->users_read && hash != view->users_hash) {
+        view_feed_resync(view->feed); /* a user may have gained or lost a permission */
+    }
+    view->users_hash = hash;
     view->users_read = true;
     refresh_soon(view);
 }

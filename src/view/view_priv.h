@@ -95,6 +95,7 @@ bool view_feed_is_heard(const ViewFeed *feed);
 void view_feed_set_users(ViewFeed *feed, const UserCfg *users); /* borrowed until the next call */
 /** view_feed_tell: one event whose data is the list of @parts (transfer full); none if empty */
 void view_feed_tell(ViewFeed *feed, const char *type, GPtrArray *parts);
+void view_feed_resync(ViewFeed *feed); /* all listeners but root must reload their lists */
 void view_feed_listen(ViewFeed *feed, const char *user, const char *const *types, const char *since,
                       ViewTell tell, gpointer data, GDestroyNotify done);
 
@@ -150,6 +151,7 @@ struct ClusterView {
     GHashTable *log;      /* entries of the last look; NULL: none yet */
     int quorate;          /* as told; -1: nothing yet */
     bool users_read, figures_read;
+    guint users_hash; /* of the text of user.cfg */
     int users_asked;  /* answers under way */
     uint64_t syncing; /* of `asked`: what the sync under way is for; 0: none is */
 

@@ -2,7 +2,7 @@
 # These have a lab of their own each, and run side by side. tools/check runs those of the file timing-tests last.
 own_lab_tests = [
   'partition', 'cfs-stored', 'ha-behaviour', 'ha-daemons', 'ha-times', 'ha-suspend', 'fence-device', 'pvecm-join',
-  'ha-waits', 'ha-guest-state', 'ha-urgent', 'daemon-restarts', 'ports',
+  'ha-waits', 'ha-guest-state', 'ha-urgent', 'daemon-restarts', 'ports', 'hidden-vm',
   'storage', 'firewall-packets', 'backup', 'newest-copy', 'replica-damage', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
 # These measure times under a load of their own, so each runs alone.

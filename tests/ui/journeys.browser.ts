@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readdirSync, statSync } from 'node:fs';
-import { go, isAccessible, isSafe, journey, lab, logIn, overhang, shoot } from './browser.ts';
+import { go, isAccessible, isSafe, journey, lab, logIn, newPage, on, overhang, shoot } from './browser.ts';
 
 /* The gate: from a login to a failover that is watched. */
 
@@ -117,6 +117,24 @@ journey('a running guest moves, and the log tells how', async (it) => {
     await shoot(it, 'migrate');
     await dialog.getByRole('button', { name: 'Close', exact: true }).click();
     await it.locator('.page-head').getByText('on node3').waitFor();
+});
+
+journey('a VM leaves the open console of a user who loses its permission', async () => {
+    const pveum = (...words: string[]) => on('node1', 'pveum', ...words);
+    pveum('user', 'add', 'eve@pve', '--password', 'lovelace1815');
+    pveum('acl', 'modify', '/', '--users', 'eve@pve', '--roles', 'PVEAuditor');
+    const other = await newPage();
+    await logIn(other, 'eve', 'lovelace1815', 'pve');
+    const link = other.locator('a[href^="#/guest/100"]');
+    await link.first().waitFor();
+    await go(other, '/guest/100');
+    await other.getByRole('heading', { name: /100/ }).first().waitFor();
+    pveum('acl', 'modify', '/vms/100', '--users', 'eve@pve', '--roles', 'NoAccess');
+    await other.getByText('VM 100 does not exist, or you have no permission to see it.').waitFor();
+    await link.first().waitFor({ state: 'detached' });
+    pveum('acl', 'delete', '/vms/100', '--users', 'eve@pve', '--roles', 'NoAccess');
+    await other.getByRole('heading', { name: /100/ }).first().waitFor();
+    await other.context().close();
 });
 
 journey('a node loses power: it is seen at once, and the guest runs again elsewhere', async (it) => {

@@ -4,9 +4,10 @@
 #include "base/sorted.h"
 
 struct UserIndex {
-    GHashTable *acl;    /* path -> (subject -> GPtrArray of AccessEntry) */
-    GHashTable *groups; /* user -> GPtrArray of group names */
-    GHashTable *pools;  /* path of a member -> GPtrArray of pool paths */
+    GHashTable *acl;        /* path -> (subject -> GPtrArray of AccessEntry) */
+    GHashTable *groups;     /* user -> GPtrArray of group names */
+    GHashTable *pools;      /* path of a member -> GPtrArray of pool paths */
+    GHashTable *restricted; /* set of subjects */
     GPtrArray *none;
 };
 
@@ -29,6 +30,17 @@ lists_add(GHashTable *lists, const char *key, gpointer item, GDestroyNotify free
     g_ptr_array_add(list, item);
 }
 
+static bool
+may_hide_a_vm(const UserCfg *cfg, const char *path, const char *role)
+{
+    if (!g_str_has_prefix(path, "/vms/")) {
+        return strcmp(role, "NoAccess") == 0
+               && (strcmp(path, "/") == 0 || g_str_has_prefix(path, "/pool"));
+    }
+    g_auto(GStrv) privileges = access_role(cfg, role);
+    return privileges == nullptr || !g_strv_contains((const char *const *)privileges, "VM.Audit");
+}
+
 static void
 index_acl(UserIndex *index, const UserCfg *cfg)
 {
@@ -45,6 +57,9 @@ index_acl(UserIndex *index, const UserCfg *cfg)
             *copy =
                 (AccessEntry){ g_strdup(entry->subject), g_strdup(entry->role), entry->propagate };
             lists_add(by_subject, entry->subject, copy, (GDestroyNotify)access_entry_free);
+            if (may_hide_a_vm(cfg, paths->pdata[p], entry->role)) {
+                g_hash_table_add(index->restricted, g_strdup(entry->subject));
+            }
         }
         g_hash_table_insert(index->acl, g_strdup(paths->pdata[p]), by_subject);
     }
@@ -92,6 +107,7 @@ user_index_new(const UserCfg *cfg)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     index->groups = lists_new();
     index->pools = lists_new();
+    index->restricted = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
     index->none = g_ptr_array_new();
     index_acl(index, cfg);
     index_groups(index, cfg);
@@ -110,6 +126,7 @@ user_index_free(UserIndex *index)
     g_hash_table_unref(index->acl);
     g_hash_table_unref(index->groups);
     g_hash_table_unref(index->pools);
+    g_hash_table_unref(index->restricted);
     g_ptr_array_unref(index->none);
     g_free(index);
 }
@@ -177,4 +194,19 @@ user_index_pools(const UserIndex *index, const char *path)
     const GPtrArray *pools = g_hash_table_lookup(index->pools, path);
 
     return pools != NULL ? pools : index->none;
+}
+
+bool
+user_index_is_restricted(const UserIndex *index, const char *subject)
+{
+    const GPtrArray *groups = user_index_groups(index, subject);
+
+    for (guint i = 0; i < groups->len; i++) {
+        g_autofree char *group = g_strconcat("@", groups->pdata[i], nullptr);
+
+        if (g_hash_table_contains(index->restricted, group)) {
+            return true;
+        }
+    }
+    return g_hash_table_contains(index->restricted, subject);
 }

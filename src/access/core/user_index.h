@@ -31,3 +31,7 @@ GPtrArray *user_index_group_entries(const UserIndex *index, const char *path, co
  * Returns: (element-type char *): the ACL paths of the pools that contain @path
  */
 const GPtrArray *user_index_pools(const UserIndex *index, const char *path);
+
+/** user_index_is_restricted: whether an ACL entry of @subject or of its groups may take VM.Audit
+ *  on some VM away, although @subject has it below /vms */
+bool user_index_is_restricted(const UserIndex *index, const char *subject);

@@ -3,6 +3,7 @@
 #include "api/backup/backup_priv.h"
 #include "api/backup/config.h"
 #include "api/backup/follow_up.h"
+#include "api/hidden_vms.h"
 #include "api/inherit.h"
 #include "api/preflight/preflight.h"
 #include "api/qemu/qemu_priv.h"
@@ -626,8 +627,16 @@ update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
     QSection *job = api_backup_find_job(config, args->id, error);
     g_autofree char *before = job != NULL ? archive_policy(job) : NULL;
 
-    if (job == NULL || !check_privileges(call, job, error)
-        || !delete_keys(call, job, args->delete, error) || !fill_job(call, job, args, error)) {
+    if (job == NULL) {
+        return false;
+    }
+    g_autofree char *vmid = g_strdup(q_section_get(job, "vmid", NULL));
+    g_autofree char *exclude = g_strdup(q_section_get(job, "exclude", NULL));
+    if (!check_privileges(call, job, error) || !delete_keys(call, job, args->delete, error)
+        || !fill_job(call, job, args, error)
+        || !api_hidden_vms_check_kept(call, "vmid", vmid, q_section_get(job, "vmid", NULL), error)
+        || !api_hidden_vms_check_kept(call, "exclude", exclude, q_section_get(job, "exclude", NULL),
+                                      error)) {
         return false;
     }
     g_autofree char *after = archive_policy(job);

@@ -2,6 +2,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
+#include "api/hidden_vms.h"
 #include "api/inherit.h"
 #include "api/schema.h"
 #include "cfs/client/queries.h"
@@ -582,6 +583,8 @@ update_run(ApiCall *call, const void *data, GError **error)
     QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
     bool was_to_run = section != NULL && is_to_run(section);
     bool was_ignored = section != NULL && is_ignored(section);
+    g_autofree char *depends =
+        section != NULL ? g_strdup(q_section_get(section, "depends", NULL)) : NULL;
 
     if (section == NULL || !ha_sections_check_digest(resources, args->digest, error)
         || !check_comment(args, error) || !check_group(cfs, args, error)
@@ -590,6 +593,10 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(cfs, args, section);
+    if (!api_hidden_vms_check_kept(call, "depends", depends,
+                                   q_section_get(section, "depends", NULL), error)) {
+        return NULL;
+    }
     if (was_ignored && is_to_run(section) && !check_takeover(call, cfs, sid, error)) {
         return NULL;
     }

@@ -2,6 +2,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
+#include "api/hidden_vms.h"
 #include "api/preflight/preflight.h"
 #include "cfs/client/cluster_version.h"
 #include "ha/core/rules/rules.h"
@@ -486,6 +487,8 @@ update_run(ApiCall *call, const void *data, GError **error)
     if (!ha_delete_keys(call, section, args->delete, of_nodes ? optional_node_keys : optional_keys,
                         error)
         || !apply_settings(call, args, section, error)
+        || !api_hidden_vms_check_kept(call, "resources", previous,
+                                      q_section_get(section, "resources", NULL), error)
         || !check_rule(call, cfs, rules, section, previous, error)) {
         return NULL;
     }

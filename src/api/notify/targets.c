@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
+#include "api/hidden_vms.h"
 #include "api/index.h"
 #include "api/notify/methods.h"
 #include "backup/core/selection.h"
@@ -259,10 +260,13 @@ add_backup_jobs(ApiCall *call, CfsClient *cfs, JsonArray *rows, GError **error)
     g_autofree char *text = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, error);
     g_autoptr(QSectionConfig) jobs = q_section_config_parse(text);
     const GPtrArray *sections = q_section_config_sections(jobs);
+    g_autoptr(VmFilter) vms = api_vm_filter(call);
 
     for (guint i = 0; i < sections->len && api_may(call, "/", "Sys.Audit"); i++) {
         const QSection *job = sections->pdata[i];
-        const char *comment = q_section_get(job, "comment", NULL);
+        bool has_hidden_vm =
+            vms != NULL && vm_filter_find(vms, "vmid", q_section_get(job, "vmid", "")) != 0;
+        const char *comment = has_hidden_vm ? NULL : q_section_get(job, "comment", NULL);
         g_autofree char *plain = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
 
         if (strcmp(q_section_type(job), "vzdump") == 0) {

@@ -94,7 +94,12 @@ require(ApiCall *call, const char *key, bool writes, GError **error)
 bool
 revisions_may_read(ApiCall *call, const char *key)
 {
-    return api_is_root(call) || require(call, key, false, NULL);
+    /* A diff of these cannot leave out one VM. */
+    bool lists_vms = q_is_word_of("ha/resources.cfg ha/rules.cfg jobs.cfg user.cfg", key);
+
+    return api_is_root(call)
+           || (require(call, key, false, NULL)
+               && (!lists_vms || require_below(call, "/vms", "VM.Audit", NULL)));
 }
 
 /* Returns: (transfer full) */
