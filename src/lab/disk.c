@@ -165,8 +165,10 @@ put_files(const Lab *lab, int node, const char *disk, GError **error)
            && put(disk, "etc-shadow", shadow, 0640, error)
            && put(disk, "etc-passwd", passwd, 0644, error)
            && put(disk, "etc-group", groups, 0644, error)
-           && put(disk, "etc-quorate/quorate.conf", "[watchdog]\ndevice=/run/lab/watchdog\n", 0644,
-                  error);
+           && put(disk, "etc-quorate/quorate.conf",
+                  "[lab]\nuserspace_storage_clients=true\n\n"
+                  "[watchdog]\ndevice=/run/lab/watchdog\n",
+                  0644, error);
 }
 
 /* What the package would put into /etc/pam.d. */

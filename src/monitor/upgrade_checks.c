@@ -197,6 +197,7 @@ typedef struct {
     Match match;
     const char *text, *remedy;
     Match only_if; /* optional */
+    Match unless;  /* optional */
 } Check;
 
 /* clang-format off */
@@ -234,6 +235,9 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "forwarding", { "pve/sdn/.running-config", "\"(gateway|vrf-vxlan)\"" },
       "A gateway no longer makes a node route between its other networks",
       "Once a node is upgraded, run there: sysctl -w net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0. Skip a node that has to route." },
+    { UPGRADE_FROM_0_5, "open-iscsi", { "pve/storage.cfg", "iscsi", has_section },
+      "A storage of the type iscsi is inactive on a node that lacks the package open-iscsi",
+      "On each node, run: apt install open-iscsi", .unless = { "iscsi/iscsid.conf", "" } },
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },
@@ -357,7 +361,8 @@ upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found,
         const Check *check = &checks[i];
 
         if (from > check->last
-            || (check->only_if.files != NULL && !has_match(root, &check->only_if))) {
+            || (check->only_if.files != NULL && !has_match(root, &check->only_if))
+            || (check->unless.files != NULL && has_match(root, &check->unless))) {
             continue;
         }
         g_autoptr(GPtrArray) paths = find_matches(root, &check->match);

@@ -4,7 +4,7 @@
 
 /*
  * The few things that a storage of files needs of its file system: the node's own, or that of an
- * NFS server through libnfs, where the kernel has no client. Paths are those of the storage as a
+ * NFS server through libnfs, in the lab. Paths are those of the storage as a
  * mounted one, below its `path`. Functions return 0 or an errno. On an untrusted storage they stay
  * beneath that directory, as open.h describes.
  */

@@ -5,10 +5,9 @@
 #include <nfsc/libnfs-raw-mount.h>
 #include <string.h>
 #include "storage/files_priv.h"
+#include "storage/lab_clients.h"
 #include "storage/scan.h"
 #include "storage/reach.h"
-#include "sys/file.h"
-#include "sys/process.h"
 
 /* An NFS server without the kernel: libnfs speaks version 3, and finds it by the portmapper. */
 
@@ -33,34 +32,10 @@ files_set_nfs_timeout(int timeout_ms)
     reply_ms = timeout_ms;
 }
 
-static gpointer
-look_for_client(gpointer data)
-{
-    const char *const argv[] = { "modprobe", "-q", "nfs", NULL };
-    g_autoptr(GError) error = NULL;
-
-    for (int try = 0; try < 2; try++) {
-        g_autofree char *known = q_file_read("/proc/filesystems", 65536, NULL, NULL);
-
-        if (known != NULL && strstr(known, "\tnfs") != NULL) {
-            return GINT_TO_POINTER(1);
-        }
-        /* On a busy host modprobe is slow only if it has found the module. */
-        if (try == 0 && q_run(argv, &(QRunOptions){ .timeout_ms = 10000 }, NULL, NULL, &error) < 0
-            && g_error_matches(error, Q_ERROR, Q_ERROR_TIMEOUT)) {
-            return GINT_TO_POINTER(1);
-        }
-    }
-    return NULL;
-}
-
 bool
 files_by_nfs(const QSection *section)
 {
-    static GOnce once = G_ONCE_INIT;
-
-    return strcmp(q_section_type(section), "nfs") == 0
-           && g_once(&once, look_for_client, NULL) == NULL;
+    return strcmp(q_section_type(section), "nfs") == 0 && storage_has_lab_clients();
 }
 
 GPtrArray *

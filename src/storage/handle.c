@@ -129,8 +129,7 @@ static bool
 check_name(const Walk *walk, const char *image, const ImageName *name, const char *target,
            bool writes, GError **error)
 {
-    if (name->format == NULL
-        && (walk->root != NULL || walk->nfs != NULL || !q_sandbox_is_available())) {
+    if (name->format == NULL && (walk->root != NULL || walk->nfs != NULL)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "the image '%s' does not state the format of its backing file: add it "
                            "with 'qemu-img rebase -u -F'",
@@ -356,15 +355,13 @@ storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t
 
 /* ------------------------------------------------------------------ tools */
 
-/* The target of a copy has no running QEMU that could change its header. Without Landlock, only an
- * untrusted storage is worth failing for. */
+/* The target of a copy has no running QEMU that could change its header. */
 static bool
 needs_sandbox(const StorageHandle *input, const StorageHandle *output)
 {
     const StorageHandle *first = input != NULL ? input : output;
 
-    return (input != NULL && input->is_untrusted) || (output != NULL && output->is_untrusted)
-           || (first != NULL && first->is_checked && q_sandbox_is_available());
+    return (first != NULL && first->is_checked) || (output != NULL && output->is_untrusted);
 }
 
 static bool

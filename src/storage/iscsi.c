@@ -8,14 +8,15 @@
 #include "storage/iscsi_client.h"
 #include "storage/iscsi_device.h"
 #include "storage/iscsi_session.h"
+#include "storage/lab_clients.h"
 #include "storage/plugin.h"
 #include "storage/reach.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
 /*
- * Storage types iscsi and iscsidirect: the LUNs of a target. iscsi uses the kernel's sessions if
- * the node has open-iscsi. Otherwise, and for a LUN whose name has no WWID, QEMU is the initiator.
+ * Storage types iscsi and iscsidirect: the LUNs of a target. iscsi uses the kernel's sessions.
+ * For iscsidirect, for a LUN whose name has no WWID, and in the lab, QEMU is the initiator.
  *
  * iscsidirect names a volume "lun1"; iscsi "CHANNEL.ID.LUN.NAME", as "0.0.1.scsi-36000…", where the
  * third number says which it is, and a WWID in the name is checked before each use.
@@ -36,7 +37,7 @@ is_direct(const QSection *section)
 static bool
 by_kernel(const QSection *section)
 {
-    return !is_direct(section) && iscsi_session_is_possible();
+    return !is_direct(section) && !storage_has_lab_clients();
 }
 
 /* (transfer full) (nullable): the WWID of volume @name, if the kernel provides its device */

@@ -11,7 +11,6 @@
 #include "sys/process.h"
 
 #define RULES_DIR "/run/udev/rules.d"
-#define TRANSPORT "/sys/class/iscsi_transport/tcp"
 
 enum {
     ISCSI_PORT = 3260,
@@ -22,27 +21,6 @@ enum {
     DISCOVER_EVERY_MS = 60000,
     RECORD_MAX_BYTES = 64 * 1024,
 };
-
-static gpointer
-find_initiator(gpointer data)
-{
-    const char *const argv[] = { "modprobe", "-q", "iscsi_tcp", NULL };
-    g_autofree char *program = g_find_program_in_path("iscsiadm");
-    g_autoptr(GError) error = NULL;
-
-    if (program != NULL && access(TRANSPORT, F_OK) != 0) {
-        q_run(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, NULL, NULL, &error);
-    }
-    return GINT_TO_POINTER(program != NULL && access(TRANSPORT, F_OK) == 0);
-}
-
-bool
-iscsi_session_is_possible(void)
-{
-    static GOnce once = G_ONCE_INIT;
-
-    return g_once(&once, find_initiator, NULL) != NULL;
-}
 
 static bool
 has_attribute(const char *session, const char *name, const char *value)
@@ -225,6 +203,11 @@ iscsi_session_open(const IscsiLogin *login, const char *portal, const char *targ
 {
     if (!q_matches("[A-Za-z][A-Za-z0-9._:+-]{0,222}", target)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is not the name of a target", target);
+    }
+    g_autofree char *program = g_find_program_in_path("iscsiadm");
+    if (program == NULL) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "the type iscsi needs the package open-iscsi: apt install open-iscsi");
     }
     bool works = is_logged_in(target);
     g_autofree char *stamp = g_strdup_printf(Q_RUN_DIR "/iscsi-%s.time", target);

@@ -5,8 +5,6 @@
 
 #define ISCSI_SESSION_DIR "/sys/class/iscsi_session"
 
-bool iscsi_session_is_possible(void); /* this node has open-iscsi and the kernel's initiator */
-
 /** iscsi_session_list: (transfer full) (element-type utf8): the names, as in ISCSI_SESSION_DIR, of
  *  the sessions to @target that are logged in */
 GPtrArray *iscsi_session_list(const char *target);

@@ -8,8 +8,8 @@
 #include "storage/reach.h"
 
 /*
- * Storage type nfs: the export is mounted, and then a folder as any other. Where the kernel has no
- * NFS client, libnfs does the same (files.h), and QEMU opens images by its own driver.
+ * Storage type nfs: the export is mounted, and then a folder as any other. In the lab,
+ * libnfs does the same (files.h), and QEMU opens images by its own driver.
  */
 
 #define NFS_PORT 2049

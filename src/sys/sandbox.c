@@ -185,12 +185,6 @@ q_sandbox_enter(const QSandbox *sandbox, const char *program, GError **error)
     return enter(&(Run){ sandbox, (const char *[]){ program, NULL } }, error);
 }
 
-bool
-q_sandbox_is_available(void)
-{
-    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0;
-}
-
 static gpointer
 run_confined(gpointer data)
 {

@@ -29,5 +29,3 @@ int q_sandbox_run(const QSandbox *sandbox, const char *const *argv, const QRunOp
 /** q_sandbox_enter: applies these restrictions to the calling thread, which then starts @program.
  *  They last until the thread ends. */
 bool q_sandbox_enter(const QSandbox *sandbox, const char *program, GError **error);
-
-bool q_sandbox_is_available(void); /* whether the kernel has Landlock */

@@ -45,17 +45,15 @@ find_pid_files(void)
 static GHashTable *
 find_local(GHashTable *pid_files, GError **error)
 {
-    g_autoptr(GError) no_gates = NULL;
-    g_autoptr(GPtrArray) gates = gate_list(&no_gates);
+    g_autoptr(GPtrArray) gates = gate_list(error);
     GHashTableIter iter;
     gpointer key;
 
-    if (gates == NULL && !g_error_matches(no_gates, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
-        g_propagate_error(error, g_steal_pointer(&no_gates));
+    if (gates == NULL) {
         return NULL;
     }
     GHashTable *vmids = g_hash_table_new(NULL, NULL);
-    for (guint i = 0; gates != NULL && i < gates->len; i++) {
+    for (guint i = 0; i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
 
         if (gate->populated) {

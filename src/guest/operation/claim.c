@@ -103,22 +103,9 @@ guest_end_orphans(const GuestCall *call, GError **error)
 bool
 guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error)
 {
-    g_autoptr(GError) no_gate = NULL;
-
-    if (!guest_check_not_frozen(call->vmid, error)) {
-        return false;
-    }
-    *outside = gate_here(&no_gate);
-    if (*outside != NULL) {
-        return gate_notes_begin_task(call->vmid, beside ? GATE_TASK_BESIDE : GATE_TASK_OWNS, error)
-               && gate_enter(call->generation, call->vmid, error);
-    }
-    if (guest_is_guarded(call)) {
-        return q_propagate_error(error, &no_gate);
-    }
-    guest_say(call, "WARN: this node has no cgroup2 (%s): the VM cannot be under HA",
-              no_gate->message);
-    return true;
+    return guest_check_not_frozen(call->vmid, error) && (*outside = gate_here(error)) != NULL
+           && gate_notes_begin_task(call->vmid, beside ? GATE_TASK_BESIDE : GATE_TASK_OWNS, error)
+           && gate_enter(call->generation, call->vmid, error);
 }
 
 /* A record of this node and boot whose QEMU is gone (it crashed, or powered off) is ours to clear.

@@ -13,8 +13,7 @@ bool guest_has_only_orphans(uint32_t vmid);
  *  the VM's file lock, and is outside the gate. */
 bool guest_end_orphans(const GuestCall *call, GError **error);
 
-/** guest_enter_gate: S41. @outside: (out) (transfer full) (nullable): where we came from; NULL:
- *  no gates on this machine, which is said, and refused to a guarded guest.
+/** guest_enter_gate: S41. @outside: (out) (transfer full): the cgroup that we came from.
  *  @beside: the VM runs, and outlives this task */
 bool guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error);
 

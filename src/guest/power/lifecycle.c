@@ -105,14 +105,11 @@ bool
 guest_finish(const GuestCall *call, GError **error)
 {
     GuestProcess process;
-    g_autoptr(GError) no_gate = NULL;
 
-    if (!gate_kill_guest(call->vmid, GUEST_PROOF_MS, &no_gate)
-        && !g_error_matches(no_gate, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
-        g_propagate_prefixed_error(error, g_steal_pointer(&no_gate), "VM %u: ", call->vmid);
-        return false;
+    if (!gate_kill_guest(call->vmid, GUEST_PROOF_MS, error)) {
+        return q_prefix_error(error, "VM %u: ", call->vmid);
     }
-    /* Without gates on this machine, or started outside of one: by its pid. */
+    /* A QEMU that was started outside of a gate is killed by its pid. */
     if (guest_process(call->vmid, &process)) {
         guest_process_signal(&process, SIGKILL);
         if (!guest_process_wait(&process, GUEST_PROOF_MS)) {

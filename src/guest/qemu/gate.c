@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
@@ -31,29 +30,20 @@ is_cgroup2(const char *path)
     return statfs(path, &fs) == 0 && fs.f_type == CGROUP2_MAGIC;
 }
 
-/* Where systemd has mounted it, else where hybrid systems do, else a mount of our own. */
+/* Where systemd mounts it, also in its hybrid layout. */
 static const char *
 find_mount(GError **error)
 {
-    static const char *const known[] = { "/sys/fs/cgroup", "/sys/fs/cgroup/unified",
-                                         Q_RUN_DIR "/cgroup" };
+    static const char *const known[] = { "/sys/fs/cgroup", "/sys/fs/cgroup/unified" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(known); i++) {
         if (is_cgroup2(known[i])) {
             return known[i];
         }
     }
-    const char *own = known[G_N_ELEMENTS(known) - 1];
-    if (!q_file_make_dir(own, 0755, error)) {
-        return NULL;
-    }
-    if (mount("cgroup2", own, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "this machine has no cgroup2 file system, and none can be mounted at %s: %s",
-                    own, g_strerror(errno));
-        return NULL;
-    }
-    return own;
+    q_set_error(error, Q_ERROR_UNSUPPORTED, "VMs need cgroup2, which is not mounted at %s",
+                known[0]);
+    return NULL;
 }
 
 char *

@@ -15,8 +15,7 @@
 #define GATE_UNGUARDED ((CfsGeneration){ 0, 0 })
 
 /** gate_root: Returns: (transfer full): the folder quorate.slice below the cgroup2 mount, made if
- *  missing. Errors: Q_ERROR_UNSUPPORTED: this machine has no cgroup2 (then no HA, and guests run
- *  without a gate: gate_enter() says so) */
+ *  missing. Errors: Q_ERROR_UNSUPPORTED: this machine has no cgroup2 */
 char *gate_root(GError **error);
 
 /** gate_open: makes the folder of @generation, by its lease's holder only (lrmd). Fine if there. */

@@ -223,7 +223,7 @@ nfs_writes_record(uint32_t vmid, GError **error)
         return true;
     }
     g_autoptr(GArray) pids = gate_pids(vmid);
-    g_array_append_val(pids, qemu.pid); /* on a host without cgroup2 it has no gate */
+    g_array_append_val(pids, qemu.pid); /* it may have been started outside of a gate */
     g_autoptr(GHashTable) lines = lines_of(pids);
     /* The scan is complete only if QEMU was alive throughout. */
     return write_record(vmid, lines, has_all_files_open(qemu.pid), error);

@@ -1,21 +1,10 @@
 #include "guest/qemu/writes.h"
-#include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/nfs_writes.h"
 #include "netdev/neighbors.h"
 #include "sys/clock.h"
 
 enum { RETRY_MS = 10 };
-
-/* Without cgroup2 a VM has no gate, and cannot be under HA. */
-static bool
-has_gates(void)
-{
-    g_autoptr(GError) error = NULL;
-    g_autofree char *root = gate_root(&error);
-
-    return root != NULL || error->code != Q_ERROR_UNSUPPORTED;
-}
 
 static bool
 end_connections(const GArray *cgroups, int64_t deadline_ms, GError **error)
@@ -46,13 +35,12 @@ end_writes(const uint32_t *vmids, guint count, int wait_ms, GError **error)
     int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
     g_autoptr(GPtrArray) of_vm = g_ptr_array_new_with_free_func((GDestroyNotify)g_array_unref);
     g_autoptr(GArray) cgroups = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-    bool is_gated = has_gates();
 
     for (guint i = 0; i < count; i++) {
         GArray *ids = g_array_new(FALSE, FALSE, sizeof(uint64_t));
 
         g_ptr_array_add(of_vm, ids);
-        if (is_gated && !gate_notes_cgroups(vmids[i], ids, error)) {
+        if (!gate_notes_cgroups(vmids[i], ids, error)) {
             return false;
         }
         g_array_append_vals(cgroups, ids->data, ids->len);
@@ -87,9 +75,6 @@ guest_writes_end_orphans(uint32_t vmid, GError **error)
     g_autoptr(GArray) cgroups = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     g_autoptr(GateSockets) orphans = gate_sockets_new();
 
-    if (!has_gates()) {
-        return true;
-    }
     g_autoptr(GateSockets) all =
         gate_notes_cgroups(vmid, cgroups, error) ? gate_sockets_all(error) : NULL;
     if (all == NULL) {

@@ -94,6 +94,7 @@ test_files(void)
     assert_finds("pve/ha/resources.cfg", "vm: 100\n\tmax-loss 0\n", UPGRADE_FROM_0_5,
                  "kept-settings");
     assert_finds("pve/user.cfg", "token:a@pve!b:0:1::\n", UPGRADE_FROM_0_5, "responses");
+    assert_finds("pve/storage.cfg", "iscsi: a\n", UPGRADE_FROM_0_5, "open-iscsi");
     assert_finds("pve/jobs.cfg", "vzdump: a\n\tenabled no\n\trepeat-missed yes\n", UPGRADE_FROM_0_1,
                  "");
 }
