@@ -41,6 +41,6 @@ api = static_library('api',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'backup/follow_up.c', 'storage/site.c',
   'storage/adopt.c',
-  'storage/replicas.c', 'storage/reserved.c', 'storage/restic.c', 'storage/secrets.c', 'storage/transfer.c', 'storage/trust.c', 'storage/types.c', 'storage/upload.c',
+  'storage/replicas.c', 'storage/reserved.c', 'storage/restic.c', 'storage/secrets.c', 'storage/transfer.c', 'storage/approve.c', 'storage/trust.c', 'storage/types.c', 'storage/upload.c',
   dependencies: [api_deps, cc.find_library('crypt')])
 api_dep = declare_dependency(link_with: api, dependencies: [api_deps, cc.find_library('crypt')])

@@ -103,7 +103,10 @@ open_file(BackupArchive *archive, StorageSet *set, const char *name, GError **er
     g_autofree char *path =
         name[0] == '/' ? g_strdup(name) : volume_path(set, name, &section, error);
 
-    archive->files = path != NULL ? files_open(section, error) : NULL;
+    if (path == NULL) {
+        return false;
+    }
+    archive->files = section != NULL ? files_open(section, error) : files_open_at(&path);
     if (archive->files == NULL) {
         return false;
     }

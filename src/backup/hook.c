@@ -65,9 +65,9 @@ backup_hook_run(const BackupHook *hook, const char *phase, GError **error)
     }
     g_autofree char *vmid = g_strdup_printf("%u", hook->vmid), *output = NULL;
     /* The shell only merges the two outputs, so that their lines stay in order. */
-    const char *const argv[] = { "sh",         "-c",  "exec \"$0\" \"$@\" 2>&1",
-                                 hook->script, phase, hook->vmid != 0 ? hook->mode : NULL,
-                                 vmid,         NULL };
+    const char *const argv[] = { "sh",          "-c",  "exec \"$0\" \"$@\" 2>&1",
+                                 hook->program, phase, hook->vmid != 0 ? hook->mode : NULL,
+                                 vmid,          NULL };
     g_autoptr(GPtrArray) variables = variables_of(hook);
     Running running = { .hook = hook };
     QRunOptions options = { .env = (const char *const *)variables->pdata,

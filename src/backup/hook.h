@@ -3,7 +3,8 @@
 
 /* The hook script of a backup (option `script`). docs/reference/backup.md lists its phases. */
 typedef struct {
-    const char *script; /* NULL: there is none */
+    const char *script;  /* NULL: there is none */
+    const char *program; /* what runs for it: see hook_script_path() */
     BackupLog *log;
     const char *storage, *directory; /* (nullable): STOREID, DUMPDIR */
 

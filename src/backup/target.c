@@ -45,7 +45,7 @@ target_open(JsonObject *request, bool activate, char **directory, GError **error
 {
     g_autofree char *found = g_strdup(q_json_string(request, "dumpdir", NULL));
     Files *files =
-        found != NULL ? files_open(NULL, error) : open_storage(request, activate, &found, error);
+        found != NULL ? files_open_at(&found) : open_storage(request, activate, &found, error);
 
     if (files != NULL && directory != NULL) {
         *directory = g_steal_pointer(&found);

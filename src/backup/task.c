@@ -12,6 +12,7 @@
 #include "backup/task_note.h"
 #include "backup/weakness.h"
 #include "guest/config/file.h"
+#include "guest/device/hook_script.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -37,7 +38,8 @@ typedef struct {
     BackupLog log;
     BackupRequest request;
     GHashTable *options;
-    char *directory; /* (nullable): of the archives */
+    char *directory;    /* (nullable): of the archives */
+    HookScript *script; /* (nullable) */
     QFileLock *slot;
     GPtrArray *results;
     bool has_recorded_destroyed;
@@ -49,6 +51,7 @@ run_clear(Run *run)
     backup_log_clear(&run->log);
     g_clear_pointer(&run->options, g_hash_table_unref);
     g_free(run->directory);
+    hook_script_free(run->script);
     q_file_unlock(run->slot);
     g_ptr_array_unref(run->results);
 }
@@ -136,6 +139,21 @@ hook_of(Run *run)
 }
 
 static bool
+open_script(Run *run, GError **error)
+{
+    BackupHook *hook = &run->request.hook;
+
+    hook->program = hook->script;
+    if (hook->script == NULL || hook->script[0] != '/') {
+        return true;
+    }
+    g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
+    run->script = set != NULL ? hook_script_open(run->cfs, set, hook->script, error) : NULL;
+    hook->program = run->script != NULL ? hook_script_path(run->script) : NULL;
+    return run->script != NULL;
+}
+
+static bool
 load_options(Run *run, GHashTable *given, GError **error)
 {
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
@@ -158,7 +176,7 @@ load_options(Run *run, GHashTable *given, GError **error)
                                     .protected_max = protected_max(run),
                                     .log = &run->log,
                                     .hook = hook_of(run) };
-    return true;
+    return open_script(run, error);
 }
 
 /* ------------------------------------------------------------------ the node's slot */

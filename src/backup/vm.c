@@ -2,6 +2,7 @@
 #include "backup/cancel.h"
 #include "backup/core/progress.h"
 #include "backup/identity.h"
+#include "backup/host_options.h"
 #include "backup/options.h"
 #include "backup/vm_config.h"
 #include "backup/vm_priv.h"
@@ -272,6 +273,7 @@ add_configuration(Backup *backup, const GuestSection *section, GError **error)
     uint64_t version = CFS_ABSENT;
     g_autofree char *firewall = cfs_read_or_empty(backup->call.cfs, path, &version, error);
 
+    backup_record_host_options(backup->call.cfs, backup->call.vmid, section);
     json_object_set_string_member(backup->target, "config", config);
     if (firewall != NULL && version != CFS_ABSENT) {
         json_object_set_string_member(backup->target, "firewall", firewall);

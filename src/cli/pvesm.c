@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/storage/adopt.h"
+#include "api/storage/approve.h"
 #include "api/storage/methods.h"
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
@@ -221,6 +222,7 @@ static const CliCommand commands[] = {
     { "set",    &api_storage_update,  CLI_WORDS("storage"),                             .prepare = read_keyring, .show = cli_show_nothing },
     { "remove", &api_storage_delete,  CLI_WORDS("storage"),                             .show = cli_show_nothing },
     { "adopt",  &api_storage_adopt,   CLI_WORDS("storage"),                             CLI_ON_THIS_NODE, .show = cli_show_nothing },
+    { "approve", &api_storage_approve, CLI_WORDS("volume"),                             CLI_ON_THIS_NODE, .show = cli_show_nothing },
     { "scan nfs",      &api_storage_scan_nfs,     CLI_WORDS("server"), CLI_ON_THIS_NODE, .show = show_found },
     { "scan cifs",     &api_storage_scan_cifs,    CLI_WORDS("server"), CLI_ON_THIS_NODE, .show = show_found },
     { "scan iscsi",    &api_storage_scan_iscsi,   CLI_WORDS("portal"), CLI_ON_THIS_NODE, .show = show_found },

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <unistd.h>
 #include "storage/core/qcow2_links.h"
-#include "storage/core/trust.h"
+#include "storage/trust.h"
 #include "storage/files.h"
 #include "storage/handle.h"
 

@@ -31,6 +31,16 @@ files_open(const QSection *section, GError **error)
     return files;
 }
 
+Files *
+files_open_at(char **path)
+{
+    g_autofree char *given = *path;
+    Files *files = g_new0(Files, 1);
+
+    *path = storage_locate_path(given, &files->root);
+    return files;
+}
+
 void
 files_close(Files *files)
 {

@@ -13,6 +13,8 @@ typedef struct Files Files;
 /** files_open: for one piece of work; connects to the server where there is one.
  *  @section: (nullable): NULL for paths of this node that belong to no storage */
 Files *files_open(const QSection *section, GError **error);
+/** files_open_at: for a path that root has given. @path: (inout): as of storage_locate_path() */
+Files *files_open_at(char **path);
 void files_close(Files *files);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Files, files_close)
 

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include "storage/approvals.h"
 #include "storage/core/qcow2_links.h"
 #include "storage/confined_images.h"
 #include "storage/core/image_names.h"
@@ -125,11 +126,20 @@ read_names(const Walk *walk, const char *path, const char *format, GError **erro
     return image_names_parse(format, head, (size_t)length, error);
 }
 
+/* @target: (nullable) */
+static bool
+is_approved(const Walk *walk, const char *image, const char *target)
+{
+    return target != NULL && walk->root != NULL && walk->nfs == NULL
+           && storage_named_is_approved(image, target);
+}
+
 static bool
 check_name(const Walk *walk, const char *image, const ImageName *name, const char *target,
            bool writes, GError **error)
 {
-    if (name->format == NULL && (walk->root != NULL || walk->nfs != NULL)) {
+    if (name->format == NULL && (walk->root != NULL || walk->nfs != NULL)
+        && !is_approved(walk, image, target)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "the image '%s' does not state the format of its backing file: add it "
                            "with 'qemu-img rebase -u -F'",
@@ -189,14 +199,31 @@ add_named(Walk *walk, const char *path, const char *readable, const char *format
             return false;
         }
         int failed = other != NULL ? add_part(walk, other, stays_unwritten, &opened) : EXDEV;
-        if (failed != 0) {
-            return q_set_error(error, Q_ERROR_INVALID, "the image '%s' names %s that %s", path,
-                               roles[name->role],
-                               failed == EXDEV    ? "is outside its storage"
-                               : failed == ENOENT ? "does not exist"
-                                                  : "cannot be opened");
+        g_autofree char *root = NULL, *located = NULL;
+        const char *own_root = walk->root;
+        if (failed == EXDEV && is_approved(walk, path, other)) {
+            g_autofree char *plain = g_canonicalize_filename(other, "/");
+
+            located = storage_locate_path(plain, &root);
+            walk->root = root;
+            failed = add_part(walk, located, stays_unwritten, &opened);
         }
-        if (!add_named(walk, other, opened, name->format, stays_unwritten, error)) {
+        if (failed != 0) {
+            g_autofree char *remedy =
+                failed == EXDEV && other != NULL ? storage_approval_remedy(path) : g_strdup("");
+
+            q_set_error(error, Q_ERROR_INVALID, "the image '%s' names %s that %s%s", path,
+                        roles[name->role],
+                        failed == EXDEV    ? "is outside its storage"
+                        : failed == ENOENT ? "does not exist"
+                                           : "cannot be opened",
+                        remedy);
+        }
+        bool added = failed == 0
+                     && add_named(walk, located != NULL ? located : other, opened, name->format,
+                                  stays_unwritten, error);
+        walk->root = own_root;
+        if (!added) {
             return false;
         }
     }
@@ -336,6 +363,30 @@ storage_check_beneath(StorageSet *set, const char *volid, const char *path, cons
     return handle != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
 }
 
+static char *
+read_by_nfs(const QSection *section, const char *url, size_t max_bytes, size_t *length,
+            GError **error)
+{
+    g_autoptr(Files) files = files_open(section, error);
+    g_autofree char *path = path_of_url(section, url);
+    FileInfo info = { 0 };
+
+    if (files == NULL) {
+        return NULL;
+    }
+    int failed = files_stat(files, path, &info);
+    g_autofree char *text = g_malloc0(MIN(info.size_bytes, max_bytes) + 1);
+    if (failed != 0 || info.size_bytes > max_bytes
+        || files_read(files, path, text, info.size_bytes, 0) != (ssize_t)info.size_bytes) {
+        q_set_error_errno(error, failed != 0 ? failed : EIO, "cannot read '%s'", url);
+        return NULL;
+    }
+    if (length != NULL) {
+        *length = info.size_bytes;
+    }
+    return g_steal_pointer(&text);
+}
+
 char *
 storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t *length,
                     GError **error)
@@ -343,11 +394,7 @@ storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t
     g_autoptr(StorageHandle) handle = storage_handle_of(set, volid, error);
 
     if (handle != NULL && handle->address[0] != '/') {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "cannot read '%s', because its storage is not mounted: for NFS, install the "
-                    "package nfs-common",
-                    volid);
-        return NULL;
+        return read_by_nfs(section_of(set, volid), handle->address, max_bytes, length, error);
     }
     return handle != NULL ? q_file_read(storage_handle_address(handle), max_bytes, length, error)
                           : NULL;

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "storage/approvals.h"
 
 /* Source: openat2(2). */
 
@@ -145,7 +146,7 @@ reopen(int found, int flags)
 }
 
 int
-storage_open_beneath(const char *root, const char *path, int flags, mode_t mode)
+storage_open_strictly(const char *root, const char *path, int flags, mode_t mode)
 {
     bool creates = (flags & O_CREAT) != 0;
 
@@ -167,6 +168,20 @@ storage_open_beneath(const char *root, const char *path, int flags, mode_t mode)
     return fd < 0 || creates ? fd : close_and_return(fd, reopen(fd, flags));
 }
 
+int
+storage_open_beneath(const char *root, const char *path, int flags, mode_t mode)
+{
+    int fd = storage_open_strictly(root, path, flags, mode), errnum = errno;
+
+    if (fd >= 0 || root == NULL || (errnum != EXDEV && errnum != ELOOP && errnum != ENODEV)) {
+        return fd;
+    }
+    g_autofree char *target_root = NULL;
+    g_autofree char *target = storage_follow_approved(root, path, &target_root);
+    errno = errnum;
+    return target != NULL ? storage_open_strictly(target_root, target, flags, mode) : -1;
+}
+
 bool
 storage_open_error(GError **error, int errnum, const char *name)
 {
@@ -178,7 +193,8 @@ storage_open_error(GError **error, int errnum, const char *name)
     if (fault == NULL) {
         return q_set_error_errno(error, errnum, "'%s'", name);
     }
-    return q_set_error(error, Q_ERROR_INVALID, "'%s' %s", name, fault);
+    g_autofree char *remedy = errnum != ENODEV ? storage_approval_remedy(name) : g_strdup("");
+    return q_set_error(error, Q_ERROR_INVALID, "'%s' %s%s", name, fault, remedy);
 }
 
 static int

@@ -1,7 +1,7 @@
 #pragma once
 #include <sys/types.h>
 #include "base/error.h"
-#include "storage/core/trust.h"
+#include "storage/trust.h"
 
 /*
  * Opens the files of a storage. On an untrusted one (core/trust.h), a user other than root decides
@@ -17,12 +17,16 @@
  * @flags: as for open(); O_CLOEXEC is added. O_CREAT needs O_EXCL.
  *
  * Follows only relative links that stay beneath @root, on its file system. Opens only regular files
- * and directories: a device node would be a disk of the host.
+ * and directories: a device node would be a disk of the host. The links that root has approved are
+ * followed too (approvals.h).
  *
  * Returns: a descriptor, or -1 with errno: EXDEV if @path leads outside, ELOOP if @root has a link
  *   that root has not made, ENODEV for a special file
  */
 int storage_open_beneath(const char *root, const char *path, int flags, mode_t mode);
+
+/** storage_open_strictly: the same without approvals */
+int storage_open_strictly(const char *root, const char *path, int flags, mode_t mode);
 
 /** storage_open_error: as q_set_error_errno() for "'@name'", and explains those three errors, which
  *  are Q_ERROR_INVALID */

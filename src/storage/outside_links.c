@@ -1,8 +1,10 @@
 #include "storage/outside_links.h"
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include "storage/open.h"
 
 enum { IMAGE_LEVELS = 3 }; /* images/100/vm-100-disk-0/disk.raw on btrfs */
@@ -10,18 +12,25 @@ enum { IMAGE_LEVELS = 3 }; /* images/100/vm-100-disk-0/disk.raw on btrfs */
 typedef struct {
     const char *root, *real_root;
     bool is_trusted;
+    bool needs_approval; /* only the links that the kernel refuses, wherever they lead */
     GPtrArray *found;
 } Search;
 
-/* The kernel refuses every absolute link, but on a trusted storage one may lead back inside. */
+/* The kernel refuses every absolute link, but one that is followed may lead back inside. */
 static bool
 leads_outside(const Search *search, const char *link)
 {
-    g_autofree char *target = search->is_trusted ? realpath(link, NULL) : NULL;
+    int fd = storage_open_strictly(search->root, link, O_PATH, 0);
+    bool is_refused = fd < 0 && (errno == EXDEV || errno == ELOOP);
     g_auto(StoragePin) pin = { 0 };
 
-    return target != NULL ? storage_path_beneath(search->real_root, target) == NULL
-                          : storage_pin(search->root, link, &pin) == EXDEV;
+    if (fd >= 0) {
+        close(fd);
+    }
+    bool is_followed = !search->needs_approval
+                       && (search->is_trusted || storage_pin(search->root, link, &pin) == 0);
+    g_autofree char *target = is_followed ? realpath(link, NULL) : NULL;
+    return target != NULL ? storage_path_beneath(search->real_root, target) == NULL : is_refused;
 }
 
 static bool
@@ -51,7 +60,7 @@ search_directory(const Search *search, const char *directory, int levels)
             continue;
         }
         g_autofree char *path = g_build_filename(directory, entry->d_name, NULL);
-        if (!add_if_outside(search, path) && levels > 1) {
+        if ((!add_if_outside(search, path) || search->needs_approval) && levels > 1) {
             search_directory(search, path, levels - 1);
         }
     }
@@ -81,22 +90,34 @@ compare_paths(gconstpointer a, gconstpointer b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-GPtrArray *
-storage_outside_links(const QSection *section)
+static GPtrArray *
+find_links(const QSection *section, bool needs_approval)
 {
     g_autofree char *root = storage_section_path(section);
     g_autofree char *real_root = root != NULL ? realpath(root, NULL) : NULL;
     g_auto(GStrv) contents = storage_section_content(section);
-    Search search = { root, real_root, storage_is_trusted(section),
+    Search search = { root, real_root, storage_is_trusted(section), needs_approval,
                       g_ptr_array_new_with_free_func(g_free) };
 
     for (char **content = contents; real_root != NULL && *content != NULL; content++) {
         g_autofree char *folder = storage_section_folder(section, *content);
 
-        if (folder != NULL && !is_reached_by_link(&search, folder)) {
+        if (folder != NULL && (!is_reached_by_link(&search, folder) || needs_approval)) {
             search_directory(&search, folder, strcmp(*content, "images") == 0 ? IMAGE_LEVELS : 1);
         }
     }
     g_ptr_array_sort(search.found, compare_paths);
     return search.found;
+}
+
+GPtrArray *
+storage_outside_links(const QSection *section)
+{
+    return find_links(section, false);
+}
+
+GPtrArray *
+storage_links_to_approve(const QSection *section)
+{
+    return find_links(section, true);
 }

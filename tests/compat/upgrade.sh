@@ -83,6 +83,15 @@ restarts() { on "$1" sh -ec 'qm stop "$0"; qm start "$0"' "$2" 2>&1; } # NODE VM
 exempt_vms() { on node1 sh -c 'grep -l "^confine: 0" /etc/pve/nodes/*/qemu-server/*.conf' | grep -oE '[0-9]{3}' | sort | xargs; }
 
 on node2 sh -c "printf '#Büro\nmemory: 32\n' | iconv -f UTF-8 -t UTF-16 > /etc/pve/qemu-server/130.conf"
+# VM 110 has a hook script on a share, which root has edited since it was set. A lab cannot mount NFS.
+hook=/var/lib/vz/share/snippets/hook.sh
+on node1 sh -ec 'cd /var/lib/vz; mkdir -p export/snippets share; printf "#!/bin/sh\n" > export/snippets/hook.sh
+    rclone mount --daemon --config /dev/null --file-perms 0755 --vfs-cache-mode writes --cache-dir "$PWD/cache" "$PWD/export" "$PWD/share"
+    pvesm add dir share --path "$PWD/share" --content snippets --nodes node1' > /dev/null 2>&1 &&
+    guest_create_idle node1 110 --hookscript share:snippets/hook.sh > /dev/null &&
+    on node1 sh -c 'echo "echo \$2 >> /run/hook.log" >> "$0"' $hook && on node1 qm start 110 > /dev/null
+ok "a VM runs with a hook script on a share" || exit
+hooked=$(processes 110)
 before=$(processes 100 101 500) stored=$(configuration node2)
 
 # The procedure of docs/guide/upgrade.md for the first node. The others are upgraded with HA armed.
@@ -133,6 +142,11 @@ api node3 /access/ticket -X DELETE -b "PVEAuthCookie=$ticket" > /dev/null; same 
 is "$(on node1 pvesh create /cluster/config/nodes/node9 --apiversion 1 --version 0.5.0 --link0 10.77.0.9 2>&1)" \
     "*node 'node9' runs release 0.5.0*Upgrade it*" "a node of the release can no longer join"
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
+same "$(processes 110)" "$hooked" "nor the one with a hook script"
+within 120 on node1 test ! -e /etc/pve/priv/conversion && on node1 sh -c 'qm stop 110 && rm /run/hook.log && qm start 110' > /dev/null
+is "$(on node1 cat /run/hook.log)" "pre-start*" "it starts again with that script"
+on node1 sh -c 'echo "# changed" >> "$0"; qm stop 110' $hook > /dev/null 2>&1
+is "$(on node1 qm start 110 2>&1)" "*pvesm approve share:snippets/hook.sh*" "but not after a later change"
 on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
 within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"
 isnt "$(on node1 pvesr log 503-0)" "*full sync*" "without a full transfer"

@@ -73,7 +73,7 @@ is "$(sam PUT /storage/hooks content-dirs=snippets=other) $(trust_of hooks)" "* 
 as_real_host() { n unshare -m sh -c 'mount --bind /dev/null /etc/quorate/quorate.conf && exec "$@"' - "$@"; }
 n sh -c 'pvesm add nfs far --server 127.0.0.1 --export /a --disable 1 &&
     pvesm add iscsi san --portal 127.0.0.1 --target iqn.2026-01.test:a --disable 1 && pvesm set far --disable 0 && pvesm set san --disable 0'
-same "$(n pvesm path far:1/a.raw) $(as_real_host pvesm path far:1/a.raw)" "nfs://127.0.0.1/a/images/1/a.raw /mnt/pve/far/images/1/a.raw" \
+same "$(n pvesm path far:100/a.raw) $(as_real_host pvesm path far:100/a.raw)" "nfs://127.0.0.1/a/images/100/a.raw /mnt/pve/far/images/100/a.raw" \
     "a host mounts NFS, unless the lab has chosen libnfs"
 is "$(as_real_host pvesm path san:0.0.1.scsi-360000000000000000e00000000010001)" "/dev/*" "and uses the kernel's iSCSI initiator"
 n sh -c 'pvesm remove far && pvesm remove san'

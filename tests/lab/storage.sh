@@ -52,6 +52,14 @@ same "$(guest_read 110)" "kept by 110" "back to it, the disk is as it was"
 same "$(guest_boot_id 110)" "$boot"    "and the guest runs on from there"
 on node1 qm delsnapshot 110 warm > /dev/null; ok "the snapshot goes"
 
+hook=$(on node1 pvesh get /storage/nfs --output-format json | jq -r .export)/snippets/hook.sh
+mkdir -p "${hook%/*}" && printf '#!/bin/sh\n# old\n' > "$hook" && chmod +x "$hook" && on node1 pvesm set nfs --content images,iso,snippets &&
+    on node1 qm create 114 --memory 32 --freeze 1 --hookscript nfs:snippets/hook.sh > /dev/null && on node1 sh -c 'qm start 114 && qm stop 114' > /dev/null
+ok "a hook script on NFS runs as root has set it"
+printf '#!/bin/sh\n# new\n' > "$hook" # the server caches its size
+is "$(on node1 qm start 114 2>&1)" "*pvesm approve nfs:snippets/hook.sh*" "but not after a change on the server"
+on node1 qm destroy 114 > /dev/null && rm "$hook"
+
 on node1 pvesm alloc nfs 113 vm-113-disk-0.raw 1M > /dev/null
 on node1 qm create 113 --memory 32 --freeze 1 --scsi0 local:0.01 --scsi1 local:0.01 --ide2 nfs:113/vm-113-disk-0.raw,media=cdrom > /dev/null
 on node1 qm start 113 > /dev/null 2>&1

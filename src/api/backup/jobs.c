@@ -14,6 +14,7 @@
 #include "base/section_repeat.h"
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
+#include "guest/device/hook_script.h"
 #include "ops/ha/files.h"
 #include "ops/site/config.h"
 #include "ops/vm/retained.h"
@@ -512,13 +513,17 @@ fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
         && !set_config_storage(call, job, args->config_storage, error)) {
         return false;
     }
+    g_autofree char *old_script = g_strdup(q_section_get(job, "script", NULL));
     set_keys(call, job, args);
     if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)
         || !approve_config_storages(call, job, error)) {
         return false;
     }
     q_section_arrange(job, "schedule");
-    return true;
+    /* Only root can set a script. A form sends an unchanged one too, which approves nothing. */
+    const char *script = q_section_get(job, "script", "");
+    return script[0] != '/' || g_strcmp0(script, old_script) == 0
+           || hook_script_approve(api_cfs(call, NULL), script, error);
 }
 
 typedef struct {

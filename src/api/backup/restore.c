@@ -5,6 +5,7 @@
 #include "api/bandwidth.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
+#include "backup/host_options.h"
 #include "backup/jobs.h"
 #include "base/sorted.h"
 #include "guest/core/pending.h"
@@ -83,8 +84,11 @@ check_key(ApiCall *call, const VmRestorePlan *plan, const char *key, GError **er
             backup_key_is_drive(key) ? "" : " (give another value to override it)", cause->message);
     }
     return vm_restore_keeps(plan, key)
-           || qemu_check_key(call, plan->args.vmid, granting_pool(&plan->args, plan->present), key,
-                             value, present, error);
+           || (qemu_check_key(call, plan->args.vmid, granting_pool(&plan->args, plan->present), key,
+                              value, present, error)
+               && (overridden
+                   || backup_check_host_option(api_cfs(call, NULL), plan->set, plan->args.archive,
+                                               plan->section, key, error)));
 }
 
 static bool

@@ -65,10 +65,13 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Appliance, appliance_clear)
 static char *
 find_source(ApiCall *call, const char *source, char **root, GError **error)
 {
-    if (source[0] == '/' || strchr(source, ':') == NULL) {
-        return g_canonicalize_filename(source, NULL);
-    }
     g_autoptr(StorageSet) set = api_read_storages(call, error);
+
+    if (set != NULL && (source[0] == '/' || strchr(source, ':') == NULL)) {
+        g_autofree char *absolute = g_canonicalize_filename(source, NULL);
+
+        return storage_locate_path(absolute, root);
+    }
     g_autofree char *id = g_strndup(source, strcspn(source, ":"));
     Storage *storage = set != NULL ? storage_get(set, id, error) : NULL;
 

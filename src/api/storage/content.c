@@ -3,6 +3,7 @@
 #include "api/files.h"
 #include "api/replication/removal.h"
 #include "api/storage/adopt.h"
+#include "api/storage/approve.h"
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
 #include "api/storage/storage_priv.h"
@@ -810,6 +811,6 @@ const ApiMethod *const api_storage_methods[] = {
     &api_storage_types,         &api_storage_verify,
     &api_storage_compact,       &api_storage_sync,
     &api_storage_recover,       &api_storage_adopt,
-    NULL,
+    &api_storage_approve,       NULL,
 };
 /* clang-format on */

@@ -130,8 +130,9 @@ check_covers_none(const QSection *section, const StorageConfig *config, GError *
         /* A share that does not respond would block realpath(). */
         bool is_share = storage_type_of(other)->client == STORAGE_CLIENT_MOUNT;
 
-        for (size_t n = 0;
-             other != section && storage_is_trusted(other) && n < G_N_ELEMENTS(contents); n++) {
+        for (size_t n = 0; other != section && storage_trust_option(other) != STORAGE_TRUST_OFF
+                           && n < G_N_ELEMENTS(contents);
+             n++) {
             g_autofree char *given = storage_section_folder(other, contents[n]);
             g_autofree char *folder = given == NULL ? NULL
                                       : is_share    ? normalize(given)

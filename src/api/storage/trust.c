@@ -1,6 +1,6 @@
 #include "api/storage/trust.h"
 #include "cfs/client/cluster_version.h"
-#include "storage/core/trust.h"
+#include "storage/trust.h"
 
 /* An unknown version counts as the newer one: the change then fails, or is the safer one. */
 static bool
@@ -20,14 +20,15 @@ api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config
     const QSection *section = storage_config_find(config, id, NULL);
 
     *loses_trust = false;
-    if (api_has_root_rights(call) || section == NULL || !storage_is_trusted(section)
-        || (stored != NULL && !storage_is_trusted(stored))
+    if (api_has_root_rights(call) || section == NULL
+        || storage_trust_option(section) == STORAGE_TRUST_OFF
+        || (stored != NULL && storage_trust_option(stored) == STORAGE_TRUST_OFF)
         || !storage_has_other_files(stored, section) || !knows_trust(api_cfs(call, NULL))) {
         return true;
     }
     g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
     g_hash_table_insert(values, (char *)"trusted", (char *)"0");
-    *loses_trust = true;
+    *loses_trust = storage_is_trusted(section);
     return storage_config_set(config, id, values, NULL, NULL, error);
 }
 
@@ -35,10 +36,10 @@ bool
 api_storage_check_trust(CfsClient *cfs, const QSection *stored, const QSection *section,
                         GError **error)
 {
-    if (!storage_is_trusted(section)) {
+    if (storage_trust_option(section) == STORAGE_TRUST_OFF) {
         return true;
     }
-    if (stored != NULL && !storage_is_trusted(stored)) {
+    if (stored != NULL && storage_trust_option(stored) < storage_trust_option(section)) {
         return q_set_error(error, Q_ERROR_DENIED, "only root can make storage '%s' trusted",
                            q_section_id(section));
     }

@@ -10,8 +10,9 @@
 #include "guest/core/block_address.h"
 #include "guest/core/ceph_keyring.h"
 #include "storage/core/qcow2_links.h"
+#include "storage/approvals.h"
 #include "storage/confined_images.h"
-#include "storage/core/trust.h"
+#include "storage/trust.h"
 #include "storage/nfs_head.h"
 #include "storage/open_volume.h"
 #include "sys/file.h"
@@ -137,7 +138,8 @@ linked_file(const Passing *passing, const char *image, const char *name, bool wr
     g_autofree char *target = g_canonicalize_filename(name, directory);
     g_autofree char *root = storage_volume_untrusted_root(image);
 
-    if (root != NULL && (storage_path_beneath(root, target) == NULL || !is_untrusted(target))) {
+    if (root != NULL && (storage_path_beneath(root, target) == NULL || !is_untrusted(target))
+        && !storage_named_is_approved(plain, target)) {
         q_set_error(error, Q_ERROR_DENIED, "the image '%s' names a file outside its storage",
                     image);
         return NULL;

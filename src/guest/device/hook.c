@@ -28,7 +28,9 @@ find_script(const GuestCall *call, const char *source, GError **error)
         file != NULL ? guest_get(guest_config_main(file->config), "hookscript") : NULL;
     g_autoptr(StorageSet) set = volume != NULL ? storage_set_read(call->cfs, error) : NULL;
 
-    return set != NULL ? hook_script_open(call->cfs, set, volume, error) : NULL;
+    return set != NULL && (volume[0] != '/' || hook_script_check(set, volume, error))
+               ? hook_script_open(call->cfs, set, volume, error)
+               : NULL;
 }
 
 bool

@@ -4,16 +4,13 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "base/json.h"
-#include "cfs/client/cluster_version.h"
-#include "cfs/client/queries.h"
-#include "storage/core/trust.h"
+#include "storage/approvals.h"
 #include "storage/handle.h"
+#include "storage/open.h"
 #include "sys/fd.h"
+#include "sys/file.h"
 
-#define APPROVALS_FILE "priv/hookscripts.json" /* {VOLUME: SHA-256} */
-
-enum { SCRIPT_MAX_BYTES = 64 << 20, WRITE_TRIES = 10 };
+enum { SCRIPT_MAX_BYTES = 64 << 20 };
 
 struct HookScript {
     char *path;
@@ -58,7 +55,8 @@ hook_script_check(StorageSet *set, const char *volume, GError **error)
     if (file == NULL && cause->code != Q_ERROR_NOT_FOUND) {
         return q_propagate_error(error, &cause);
     }
-    if (file == NULL || access(storage_handle_address(file), X_OK) < 0) {
+    /* Through libnfs, the script runs from a copy, whatever its mode. */
+    if (file == NULL || (path[0] == '/' && access(storage_handle_address(file), X_OK) < 0)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' does not exist or is not executable: %s",
                            volume, path);
     }
@@ -69,112 +67,143 @@ hook_script_check(StorageSet *set, const char *volume, GError **error)
                           volume, path);
 }
 
-/* @volume has passed hook_script_check(). */
-static bool
-is_on_trusted_storage(StorageSet *set, const char *volume)
+/* Returns: (nullable): the storage of @name, if that is a volume */
+static const QSection *
+section_of(StorageSet *set, const char *name)
 {
-    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    g_autofree char *id = g_strndup(name, strcspn(name, ":"));
 
-    return storage_is_trusted(storage_set_section(set, id, NULL));
+    return name[0] != '/' ? storage_set_section(set, id, NULL) : NULL;
 }
 
-/* A damaged file approves nothing, and the next approval replaces it. */
-static JsonObject *
-read_approvals(CfsClient *cfs, uint64_t *version, GError **error)
+bool
+hook_script_needs_approval(StorageSet *set, const char *name)
 {
-    g_autofree char *text = cfs_read_or_empty(cfs, APPROVALS_FILE, version, error);
-    JsonObject *approvals = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    const QSection *section = section_of(set, name);
 
-    return text != NULL && approvals == NULL ? json_object_new() : approvals;
-}
+    if (section == NULL) {
+        g_autofree char *root = NULL;
 
-static bool
-write_approval(CfsClient *cfs, const char *volume, const char *digest, GError **error)
-{
-    for (int try = 1;; try++) {
-        uint64_t version = 0;
-        g_autoptr(JsonObject) approvals = read_approvals(cfs, &version, error);
-        g_autoptr(GError) cause = NULL;
-
-        if (approvals == NULL || strcmp(q_json_string(approvals, volume, ""), digest) == 0) {
-            return approvals != NULL;
-        }
-        json_object_set_string_member(approvals, volume, digest);
-        g_autofree char *text = q_json_object_text(approvals, Q_JSON_COMPACT);
-        if (cfs_write(cfs, APPROVALS_FILE, text, version, &cause)) {
-            return true;
-        }
-        if ((cause->code != Q_ERROR_CONFLICT && cause->code != Q_ERROR_EXISTS)
-            || try == WRITE_TRIES) {
-            return q_propagate_error(error, &cause);
-        }
+        g_free(name[0] == '/' ? storage_locate_path(name, &root) : NULL);
+        return root != NULL;
     }
+    g_autofree char *path = storage_path(set, name, NULL, NULL, NULL, NULL);
+    /* A snippet of a local storage may be a link to a share. */
+    return !storage_is_trusted(section)
+           || (storage_trust_option(section) == STORAGE_TRUST_UNSET && path != NULL
+               && storage_path_is_on_share(path));
+}
+
+static char *
+read_script(StorageSet *set, const char *name, size_t *length, GError **error)
+{
+    if (name[0] != '/') {
+        return storage_read_volume(set, name, SCRIPT_MAX_BYTES, length, error);
+    }
+    g_autofree char *root = NULL;
+    g_autofree char *path = storage_locate_path(name, &root);
+    g_auto(StoragePin) pin = { 0 };
+    int failed = storage_pin(root, path, &pin);
+
+    if (failed != 0) {
+        storage_open_error(error, failed, name);
+        return NULL;
+    }
+    return q_file_read(pin.path, SCRIPT_MAX_BYTES, length, error);
+}
+
+char *
+hook_script_digest(StorageSet *set, const char *name, GError **error)
+{
+    size_t length = 0;
+    g_autofree char *text = read_script(set, name, &length, error);
+
+    return text != NULL
+               ? g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const guchar *)text, length)
+               : NULL;
 }
 
 /* A trusted storage may lose its trust later, and an unchanged script then still runs. */
 bool
-hook_script_approve(CfsClient *cfs, const char *volume, GError **error)
+hook_script_approve(CfsClient *cfs, const char *name, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(cfs, error);
 
-    if (set == NULL || !hook_script_check(set, volume, NULL)) {
+    if (set == NULL
+        || !(name[0] == '/' ? g_file_test(name, G_FILE_TEST_IS_REGULAR)
+                            : hook_script_check(set, name, NULL))) {
         return set != NULL;
     }
-    bool is_needed = !is_on_trusted_storage(set, volume);
-    if (!is_needed && !cluster_version_at_least(cfs, STORAGE_TRUST_SINCE)) {
-        return true;
-    }
-    size_t length = 0;
-    g_autofree char *text =
-        storage_read_volume(set, volume, SCRIPT_MAX_BYTES, &length, is_needed ? error : NULL);
-    if (text == NULL) {
+    bool is_needed = hook_script_needs_approval(set, name);
+    g_autofree char *digest = hook_script_digest(set, name, is_needed ? error : NULL);
+    if (digest == NULL) {
         return !is_needed;
     }
-    g_autofree char *digest =
-        g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const guchar *)text, length);
-    return write_approval(cfs, volume, digest, error);
+    g_autoptr(JsonObject) approval = q_json_with_string(name, digest);
+    return approvals_add(cfs, SCRIPT_APPROVALS_FILE, approval, error);
 }
 
+/* Before the conversion has approved it, a script is what the release before would run. */
 static bool
-copy_if_approved(CfsClient *cfs, StorageSet *set, const char *volume, HookScript *script,
-                 GError **error)
+check_approved(CfsClient *cfs, StorageSet *set, const char *name, const char *digest,
+               GError **error)
 {
-    size_t length = 0;
-    uint64_t version = 0;
-    g_autofree char *text = storage_read_volume(set, volume, SCRIPT_MAX_BYTES, &length, error);
-    g_autoptr(JsonObject) approvals = text != NULL ? read_approvals(cfs, &version, error) : NULL;
+    const QSection *section = section_of(set, name);
+    /* In this order, because the conversion changes both files at once. */
+    bool is_awaited = approvals_are_awaited(cfs, section);
+    g_autoptr(JsonObject) approvals = approvals_read(cfs, SCRIPT_APPROVALS_FILE, NULL, error);
 
     if (approvals == NULL) {
         return false;
     }
-    g_autofree char *digest =
-        g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const guchar *)text, length);
-    if (strcmp(q_json_string(approvals, volume, ""), digest) != 0) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "'%s' is not the script that root has set, and its storage is "
-                           "untrusted: review it, then run 'qm set VMID --hookscript %s'",
-                           volume, volume);
+    const char *approved = q_json_string(approvals, name, NULL);
+    if (g_strcmp0(approved, digest) == 0 || (is_awaited && (section != NULL || approved == NULL))) {
+        return true;
     }
+    g_autofree char *remedy = storage_approval_remedy(name);
+    return q_set_error(error, Q_ERROR_INVALID,
+                       "'%s' is not the script that root has set, and its storage is untrusted%s",
+                       name, remedy);
+}
+
+static bool
+copy_script(HookScript *script, const char *text, size_t length, GError **error)
+{
+    g_free(script->path);
     script->copy_fd = memfd_create("hookscript", MFD_CLOEXEC);
     script->path = g_strdup_printf("/proc/%d/fd/%d", getpid(), script->copy_fd);
     return (script->copy_fd >= 0 && q_write_all(script->copy_fd, text, length))
-           || q_set_error_errno(error, errno, "cannot copy '%s'", volume);
+           || q_set_error_errno(error, errno, "cannot copy the hook script");
 }
 
 HookScript *
-hook_script_open(CfsClient *cfs, StorageSet *set, const char *volume, GError **error)
+hook_script_open(CfsClient *cfs, StorageSet *set, const char *name, GError **error)
 {
     g_autoptr(HookScript) script = g_new0(HookScript, 1);
 
     script->copy_fd = -1;
-    if (!hook_script_check(set, volume, error)) {
+    script->path = name[0] == '/' ? g_strdup(name)
+                   : hook_script_check(set, name, error)
+                       ? storage_path(set, name, NULL, NULL, NULL, error)
+                       : NULL;
+    if (script->path == NULL) {
         return NULL;
     }
-    if (!is_on_trusted_storage(set, volume)) {
-        return copy_if_approved(cfs, set, volume, script, error) ? g_steal_pointer(&script) : NULL;
+    bool needs_approval = hook_script_needs_approval(set, name);
+    if (!needs_approval && script->path[0] == '/') {
+        return g_steal_pointer(&script);
     }
-    script->path = storage_path(set, volume, NULL, NULL, NULL, error);
-    return script->path != NULL ? g_steal_pointer(&script) : NULL;
+    size_t length = 0;
+    g_autofree char *text = read_script(set, name, &length, error);
+    if (text == NULL) {
+        return NULL;
+    }
+    g_autofree char *digest =
+        g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const guchar *)text, length);
+    return (!needs_approval || check_approved(cfs, set, name, digest, error))
+                   && copy_script(script, text, length, error)
+               ? g_steal_pointer(&script)
+               : NULL;
 }
 
 const char *

@@ -2,10 +2,10 @@
 #include "storage/storage.h"
 
 /*
- * A hook script runs as root, so it has to be root's. On a trusted storage (storage/core/trust.h)
+ * A hook script runs as root, so it has to be root's. On a trusted storage (storage/trust.h)
  * it is, whatever it holds. On an untrusted one it is only while its content is what root has
- * approved by setting `hookscript`. The approval belongs to the volume, so it also holds for
- * clones.
+ * approved, for example by setting `hookscript`. The approval belongs to the volume, so it also
+ * holds for clones. A @name is a VM's volume, or the absolute path of a backup's script.
  */
 typedef struct HookScript HookScript;
 
@@ -13,12 +13,17 @@ typedef struct HookScript HookScript;
  *  Errors: Q_ERROR_INVALID if it is no snippet, not there or not executable */
 bool hook_script_check(StorageSet *set, const char *volume, GError **error);
 
-/** hook_script_approve: records the present content of @volume. Only for a request by root. It does
- *  nothing for a volume that hook_script_check() refuses. */
-bool hook_script_approve(CfsClient *cfs, const char *volume, GError **error);
+[[nodiscard]] bool hook_script_needs_approval(StorageSet *set, const char *name);
+
+/** hook_script_digest: (transfer full): what SCRIPT_APPROVALS_FILE would record for @name now */
+char *hook_script_digest(StorageSet *set, const char *name, GError **error);
+
+/** hook_script_approve: records the present content of @name. Only for a request by root. It does
+ *  nothing for a missing file, or for a volume that hook_script_check() refuses. */
+bool hook_script_approve(CfsClient *cfs, const char *name, GError **error);
 
 /** hook_script_open: Errors: as hook_script_check(); Q_ERROR_INVALID also if it is not root's */
-HookScript *hook_script_open(CfsClient *cfs, StorageSet *set, const char *volume, GError **error);
+HookScript *hook_script_open(CfsClient *cfs, StorageSet *set, const char *name, GError **error);
 
 /** hook_script_path: borrowed: what to run. For an untrusted storage this is a copy in memory, so
  *  that the script cannot change after the check. */

@@ -11,6 +11,7 @@
 #include "guest/qemu/process.h"
 #include "storage/activation.h"
 #include "storage/image.h"
+#include "storage/open.h"
 #include "storage/volume.h"
 #include "sys/stop.h"
 
@@ -18,6 +19,7 @@ typedef struct {
     char *path;
     StorageImage is;
     StorageUse *use; /* NULL for a path */
+    StoragePin pin;  /* of a path */
 } Image;
 
 static void
@@ -25,6 +27,7 @@ image_clear(Image *image)
 {
     g_free(image->path);
     storage_use_end(image->use);
+    storage_pin_clear(&image->pin);
     storage_image_clear(&image->is);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Image, image_clear)
@@ -53,7 +56,12 @@ find_image(StorageSet *set, const char *source, Image *image, GError **error)
     g_autofree char *format = NULL, *content = NULL;
 
     if (source[0] == '/') {
-        return look_at(source, source, NULL, image, error);
+        g_autofree char *root = NULL;
+        g_autofree char *located = storage_locate_path(source, &root);
+        int failed = storage_pin(root, located, &image->pin);
+
+        return failed == 0 ? look_at(image->pin.path, source, NULL, image, error)
+                           : storage_open_error(error, failed, source);
     }
     if (strchr(source, ':') == NULL) {
         return q_set_error(error, Q_ERROR_INVALID,

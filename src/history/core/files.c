@@ -18,7 +18,7 @@ static const struct {
     { HISTORY_MEMBERSHIP, PATTERNS("corosync.conf", "witness.cfg") },
     { HISTORY_SECRET,     PATTERNS("pve-root-ca.pem", "priv/pve-root-ca.key", "authkey.pub", "priv/authkey.key", "pve-www.key",
                                    "nodes/*/pve-ssl.???", "priv/*.cfg", "priv/authorized_keys", "priv/known_hosts",
-                                   "priv/hookscripts.json") },
+                                   "priv/hookscripts.json", "priv/approvals.json") },
     { HISTORY_REVOCABLE_SECRET, PATTERNS("*.key", "*.pem", "*.pw", "*.keyring", "priv/storage/*", "priv/ceph*", "priv/acme/*",
                                    "priv/*.conf", "nodes/*/priv/*") },
     { HISTORY_IGNORED,    PATTERNS("priv/*") },

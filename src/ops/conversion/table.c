@@ -9,6 +9,8 @@
 #include "ops/conversion/confine.h"
 #include "ops/conversion/encoding.h"
 #include "ops/conversion/corosync.h"
+#include "ops/conversion/shares.h"
+#include "storage/approvals.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */
@@ -22,6 +24,7 @@ static const ConversionRow rows[] = {
     { "disk-lists", conversion_list_disks },
     { "link-mode", conversion_link_mode },
     { "former-hosts", conversion_former_hosts },
+    { APPROVALS_CONVERSION, conversion_approve_shares },
     {},
 };
 

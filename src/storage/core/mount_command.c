@@ -23,7 +23,8 @@ mount_command_options(const QSection *section, const char *defaults)
     g_autofree char *options =
         g_strjoin(",", defaults, q_section_get(section, "options", NULL), NULL);
 
-    return g_strconcat(options, storage_is_trusted(section) ? NULL : ",nodev,nosuid", NULL);
+    return g_strconcat(
+        options, storage_trust_option(section) == STORAGE_TRUST_ON ? NULL : ",nodev,nosuid", NULL);
 }
 
 static char **

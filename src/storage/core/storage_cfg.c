@@ -292,8 +292,7 @@ set_value(QSection *section, const StorageKey *key, const char *given, bool is_n
         return q_set_error(error, Q_ERROR_INVALID, "can't change value of fixed parameter '%s'",
                            key->name);
     }
-    bool is_default = (strcmp(key->name, "disable") == 0 && strcmp(value, "0") == 0)
-                      || (strcmp(key->name, "trusted") == 0 && strcmp(value, "1") == 0);
+    bool is_default = strcmp(key->name, "disable") == 0 && strcmp(value, "0") == 0;
     q_section_set(section, key->name, is_default || key->secret ? NULL : value);
     return true;
 }

@@ -11,65 +11,13 @@ has_files(const QSection *section)
     return storage_type_of(section)->layout == STORAGE_LAYOUT_FILES;
 }
 
-bool
-storage_is_trusted(const QSection *section)
+StorageTrust
+storage_trust_option(const QSection *section)
 {
-    return !has_files(section) || q_section_get_bool(section, "trusted", true);
-}
-
-char *
-storage_untrusted_root(const QSection *section)
-{
-    if (section == NULL || storage_is_trusted(section)) {
-        return NULL;
+    if (!has_files(section) || q_section_get(section, "trusted", NULL) == NULL) {
+        return STORAGE_TRUST_UNSET;
     }
-    char *root = storage_section_path(section);
-    for (size_t length = strlen(root); length > 1 && root[length - 1] == '/'; length--) {
-        root[length - 1] = '\0';
-    }
-    return root;
-}
-
-static bool
-has_volume_at(const QSection *section, const char *content, const char *path)
-{
-    g_auto(GStrv) contents = storage_section_content(section);
-    g_autofree char *directory = g_strv_contains((const char *const *)contents, content)
-                                     ? storage_section_folder(section, content)
-                                     : NULL;
-
-    return directory != NULL && storage_path_beneath(directory, path) != NULL;
-}
-
-const QSection *
-storage_section_of_path(const StorageConfig *config, const char *path)
-{
-    g_autoptr(GPtrArray) ids = storage_config_ids(config);
-    const QSection *innermost = NULL;
-    const char *shortest = path;
-
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_config_find(config, ids->pdata[i], NULL);
-        g_autofree char *root = storage_section_path(section);
-        const char *rest = root != NULL ? storage_path_beneath(root, path) : NULL;
-
-        if (rest != NULL && storage_is_trusted(section)
-            && (has_volume_at(section, "images", path) || has_volume_at(section, "iso", path))) {
-            return section;
-        }
-        if (rest != NULL
-            && (rest > shortest || (rest == shortest && !storage_is_trusted(section)))) {
-            innermost = section;
-            shortest = rest;
-        }
-    }
-    return innermost;
-}
-
-char *
-storage_untrusted_root_of(const StorageConfig *config, const char *path)
-{
-    return storage_untrusted_root(storage_section_of_path(config, path));
+    return q_section_get_bool(section, "trusted", false) ? STORAGE_TRUST_ON : STORAGE_TRUST_OFF;
 }
 
 /* Returns: (transfer full): every setting that decides which files the storage shows */

@@ -219,11 +219,18 @@ static bool
 run_sweep(Call *call)
 {
     g_autofree char *node = q_node_name(), *own = g_strconcat(node, ".", NULL);
-    g_autoptr(GPtrArray) names = q_dir_names(call->path, "*.*.??????");
+    /* On a share, a link could lead to a directory of the host. */
+    int fd = open(call->path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    if (fd < 0) {
+        return true;
+    }
+    g_autofree char *directory = g_strdup_printf("/proc/self/fd/%d", fd);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "*.*.??????");
 
     for (guint i = 0; i < names->len; i++) {
         const char *name = names->pdata[i];
-        g_autofree char *path = g_build_filename(call->path, name, NULL);
+        g_autofree char *path = g_build_filename(directory, name, NULL);
         struct stat info;
         pid_t pid =
             g_str_has_prefix(name, own) ? (pid_t)g_ascii_strtoll(name + strlen(own), NULL, 10) : 0;
@@ -233,6 +240,7 @@ run_sweep(Call *call)
             unlink(path);
         }
     }
+    close(fd);
     return true;
 }
 

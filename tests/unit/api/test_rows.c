@@ -314,6 +314,7 @@ static const struct {
     { "PUT /storage/{storage}", "repository", "ours: the storage type restic" },
     { "PUT /storage/{storage}", "server-secret", "ours: the storage type restic" },
     { "POST /nodes/{node}/storage/{storage}/compact", NULL, "ours: the storage type restic" },
+    { "POST /nodes/{node}/approve", NULL, "ours: a file on an untrusted storage" },
     { "POST /nodes/{node}/storage/{storage}/adopt", NULL, "ours: another medium" },
     { "POST /nodes/{node}/storage/{storage}/verify", NULL, "ours: the storage type restic" },
     { "GET /cluster/storage-types", NULL, "the console builds its storage forms from it" },

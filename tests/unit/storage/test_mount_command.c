@@ -12,13 +12,13 @@ test_commands(void)
         MountFiles files;
         const char *expected;
     } cases[] = {
-        { CIFS, { 0 }, "mount -t cifs -o hard,nobrl,guest,username=guest -- //nas/vms /m" },
+        { CIFS, { 0 }, "mount -t cifs -o hard,nobrl,guest,username=guest,nodev,nosuid -- //nas/vms /m" },
         { CIFS "\tusername ada\n\tdomain d\n\tsmbversion 3.11\n\tsubdir ../a/\n\toptions seal\n", { "/pw" },
-          "mount -t cifs -o hard,nobrl,username=ada,credentials=/pw,domain=d,vers=3.11,seal -- //nas/vms/a /m" },
+          "mount -t cifs -o hard,nobrl,username=ada,credentials=/pw,domain=d,vers=3.11,seal,nodev,nosuid -- //nas/vms/a /m" },
         { CIFS "\tusername a,soft\n", { 0 }, "username 'a,soft' must not contain a comma" },
-        { CEPHFS, { NULL, "/c" }, "mount -t ceph -o recover_session=clean,name=admin,conf=/c -- :/ /m" },
+        { CEPHFS, { NULL, "/c" }, "mount -t ceph -o recover_session=clean,name=admin,conf=/c,nodev,nosuid -- :/ /m" },
         { CEPHFS "\tmonhost a:6789; fd00::1\n\tfs-name f\n\tsubdir /a\n", { "/key" },
-          "mount -t ceph -o recover_session=clean,name=admin,secretfile=/key,mds_namespace=f -- a:6789,[fd00::1]:/a /m" },
+          "mount -t ceph -o recover_session=clean,name=admin,secretfile=/key,mds_namespace=f,nodev,nosuid -- a:6789,[fd00::1]:/a /m" },
         { CEPHFS "\tmonhost a\n\tfuse 1\n\tusername u\n", { "/key" },
           "ceph-fuse --id u -r / -c /dev/null -m a --keyfile /key /m" },
     };

@@ -1,0 +1,236 @@
+#include "storage/trust.h"
+#include <mntent.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/network_fs.h"
+#include "storage/core/type.h"
+#include "storage/open_volume.h"
+
+constexpr int LINKS_MAX = 40; /* as the kernel */
+constexpr int MOUNT_LINE_BYTES = 16384;
+
+/* ------------------------------------------------------------------ mounts */
+
+typedef struct {
+    GPtrArray *shares; /* mount points */
+    GPtrArray *fuse;   /* those of other FUSE file systems, whose daemon may hang */
+} Mounts;
+
+static void
+mounts_clear(Mounts *mounts)
+{
+    g_ptr_array_unref(mounts->shares);
+    g_ptr_array_unref(mounts->fuse);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Mounts, mounts_clear)
+
+static bool
+is_share_type(const char *type)
+{
+    return q_network_fs_of(type) != Q_NETWORK_FS_NONE
+           || q_is_word_of("beegfs lustre fuse.glusterfs fuse.rclone fuse.sshfs", type);
+}
+
+/* A share that is the root file system already decides what root runs. */
+static Mounts
+read_mounts(void)
+{
+    Mounts mounts = { g_ptr_array_new_with_free_func(g_free),
+                      g_ptr_array_new_with_free_func(g_free) };
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    char line[MOUNT_LINE_BYTES];
+    struct mntent entry;
+
+    if (table == nullptr) {
+        g_ptr_array_add(mounts.shares, g_strdup("/")); /* any directory may be on a share */
+        return mounts;
+    }
+    while (getmntent_r(table, &entry, line, sizeof line) != nullptr) {
+        if (is_share_type(entry.mnt_type) && strcmp(entry.mnt_dir, "/") != 0) {
+            g_ptr_array_add(mounts.shares, g_strdup(entry.mnt_dir));
+        } else if (g_str_has_prefix(entry.mnt_type, "fuse")) {
+            g_ptr_array_add(mounts.fuse, g_strdup(entry.mnt_dir));
+        }
+    }
+    endmntent(table);
+    return mounts;
+}
+
+/* Returns: (nullable): the one of @points that holds @path */
+static const char *
+find_point(const GPtrArray *points, const char *path)
+{
+    for (guint i = 0; i < points->len; i++) {
+        if (storage_path_beneath(points->pdata[i], path) != nullptr) {
+            return points->pdata[i];
+        }
+    }
+    return nullptr;
+}
+
+/* Returns: (transfer full) (nullable): @path with its first link replaced, if that is the host's */
+static char *
+follow_host_link(const Mounts *mounts, const char *path)
+{
+    for (const char *end = path; *end != '\0';) {
+        end = strchrnul(end + 1, '/');
+        g_autofree char *head = g_strndup(path, end - path);
+
+        if (find_point(mounts->shares, head) != nullptr
+            || find_point(mounts->fuse, head) != nullptr) {
+            break;
+        }
+        g_autofree char *target = g_file_read_link(head, nullptr);
+        if (target != nullptr) {
+            g_autofree char *parent = g_path_get_dirname(head);
+            g_autofree char *replaced = g_strconcat(target, end, nullptr);
+
+            return g_canonicalize_filename(replaced, parent);
+        }
+    }
+    return nullptr;
+}
+
+/* @on_share: (out) (transfer full) (optional): @path by its name on the share.
+ * Returns: (nullable): the mount point of the share to which @path leads */
+static const char *
+find_share(const Mounts *mounts, const char *path, char **on_share)
+{
+    g_autofree char *resolved = g_canonicalize_filename(path, "/");
+
+    for (int links = 0; mounts->shares->len > 0 && links < LINKS_MAX; links++) {
+        char *next = follow_host_link(mounts, resolved);
+
+        if (next == nullptr) {
+            break;
+        }
+        g_free(resolved);
+        resolved = next;
+    }
+    const char *point = find_point(mounts->shares, resolved);
+    if (point != nullptr && on_share != nullptr) {
+        *on_share = g_steal_pointer(&resolved);
+    }
+    return point;
+}
+
+bool
+storage_path_is_on_share(const char *path)
+{
+    g_auto(Mounts) mounts = read_mounts();
+
+    return find_share(&mounts, path, nullptr) != nullptr;
+}
+
+/* ------------------------------------------------------------------ storages */
+
+bool
+storage_is_on_share(const QSection *section)
+{
+    const StorageType *type = storage_type_of(section);
+
+    if (type->layout != STORAGE_LAYOUT_FILES || type->client == STORAGE_CLIENT_MOUNT) {
+        return type->client == STORAGE_CLIENT_MOUNT;
+    }
+    g_auto(Mounts) mounts = read_mounts();
+    g_auto(GStrv) contents = storage_section_content(section);
+    for (char **content = contents; mounts.shares->len > 0 && *content != nullptr; content++) {
+        g_autofree char *directory = storage_section_folder(section, *content);
+
+        if (directory != nullptr && find_share(&mounts, directory, nullptr) != nullptr) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+storage_is_trusted(const QSection *section)
+{
+    StorageTrust option = storage_trust_option(section);
+
+    return option == STORAGE_TRUST_ON
+           || (option == STORAGE_TRUST_UNSET && !storage_is_on_share(section));
+}
+
+char *
+storage_untrusted_root(const QSection *section)
+{
+    if (section == nullptr || storage_is_trusted(section)) {
+        return nullptr;
+    }
+    char *root = storage_section_path(section);
+    for (size_t length = strlen(root); length > 1 && root[length - 1] == '/'; length--) {
+        root[length - 1] = '\0';
+    }
+    return root;
+}
+
+static bool
+has_volume_at(const QSection *section, const char *content, const char *path)
+{
+    g_auto(GStrv) contents = storage_section_content(section);
+    g_autofree char *directory = g_strv_contains((const char *const *)contents, content)
+                                     ? storage_section_folder(section, content)
+                                     : nullptr;
+
+    return directory != nullptr && storage_path_beneath(directory, path) != nullptr;
+}
+
+const QSection *
+storage_section_of_path(const StorageConfig *config, const char *path)
+{
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+    const QSection *innermost = nullptr;
+    const char *shortest = path;
+
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *section = storage_config_find(config, ids->pdata[i], nullptr);
+        g_autofree char *root = storage_section_path(section);
+        const char *rest = root != nullptr ? storage_path_beneath(root, path) : nullptr;
+
+        if (rest != nullptr && storage_is_trusted(section)
+            && (has_volume_at(section, "images", path) || has_volume_at(section, "iso", path))) {
+            return section;
+        }
+        if (rest != nullptr
+            && (rest > shortest || (rest == shortest && !storage_is_trusted(section)))) {
+            innermost = section;
+            shortest = rest;
+        }
+    }
+    return innermost;
+}
+
+char *
+storage_untrusted_root_of(const StorageConfig *config, const char *path)
+{
+    return storage_untrusted_root(storage_section_of_path(config, path));
+}
+
+char *
+storage_locate_path(const char *path, char **root)
+{
+    g_autofree char *text = storage_remembered_config();
+    g_autoptr(StorageConfig) config = storage_config_parse(text);
+    g_autofree char *plain = g_canonicalize_filename(path, "/"), *on_share = nullptr;
+    const QSection *section = storage_section_of_path(config, plain);
+    g_auto(Mounts) mounts = read_mounts();
+
+    *root = storage_untrusted_root(section);
+    if (*root != nullptr) {
+        return g_steal_pointer(&plain);
+    }
+    const char *point = find_share(&mounts, plain, &on_share);
+    if (point == nullptr
+        || (section != nullptr && storage_trust_option(section) == STORAGE_TRUST_ON)) {
+        return g_strdup(path);
+    }
+    /* A trusted storage around the share, such as one on /mnt, says nothing about the share. */
+    section = storage_section_of_path(config, on_share);
+    if (section == nullptr || storage_trust_option(section) != STORAGE_TRUST_ON) {
+        *root = storage_untrusted_root(section);
+        *root = *root != nullptr ? *root : g_strdup(point);
+    }
+    return g_steal_pointer(&on_share);
+}

@@ -1,0 +1,69 @@
+#!/bin/bash
+# Write access to a share gives nobody root's rights: hook scripts, links, images and archives count only as root has approved them.
+# shellcheck disable=SC2016 # the host's shell expands these
+. "$(dirname "$0")/lib.sh"
+lab_up 1 --profile steady
+n() { on node1 "$@" 2>&1; }
+# A lab cannot mount NFS. Only the snippets and backups are on this share, because rclone has no symbolic links.
+work=/var/lib/vz/shares
+nas=$work/nas
+on node1 bash -ec '
+    mkdir -p $0/{export/{dump,snippets},mount,host,nas/images/710}; cd $0
+    rclone mount --daemon --config /dev/null --file-perms 0755 --vfs-cache-mode writes --cache-dir $0/cache $0/export $0/mount
+    for name in dump snippets; do mkdir nas/$name; mount --bind mount/$name nas/$name; done
+    for name in old new base; do truncate -s 1M host/$name.raw; done
+    ln -s $0/host/old.raw nas/images/710/old.raw
+    qemu-img create -q -f qcow2 -F raw -b $0/host/base.raw nas/images/710/backed.qcow2
+    for name in vm backup; do printf "#!/bin/sh\necho $name \$* >> /run/shares.log\n" > nas/snippets/$name.sh; done
+    pvesm add dir nas --path $0/nas --content images,snippets,backup --trusted 1
+' $work > /dev/null && guest_create_idle node1 710 --hookscript nas:snippets/vm.sh --scsi0 nas:710/old.raw > /dev/null &&
+    n pvesh create /cluster/backup --id shares --vmid 710 --schedule yearly --script $nas/snippets/backup.sh
+ok "a directory storage lies on a share" || exit
+finding() { n pvecm doctor --output-format json | jq -r ".verdict.findings[] | select(.kind == \"$1\") | .command // .text"; }
+edit() { n sh -c 'echo "echo $1 >> /run/shares.log" >> "$0"' "$nas/snippets/$1.sh" "$2"; } # NAME WORD
+# approve OUTPUT: runs the command that a refusal prints
+approve() { n sh -c "$(grep -o -m 1 'pvesm approve [^ ]*' <<< "$1" || echo false)"; }
+same "$(finding storage-trusted)" "pvesm set nas --trusted 0" "the verdict shows a trusted share"
+
+# --- the conversion, as after an upgrade
+edit vm before; edit backup before
+n sh -c 'pvesm set nas --delete trusted && rm /etc/pve/priv/hookscripts.json && touch /etc/pve/priv/conversion' &&
+    within 60 on node1 test ! -e /etc/pve/priv/conversion
+ok "the storage is converted"
+same "$(finding storage-trusted)" "" "without the mark, it is no finding"
+is "$(n pvesh get /cluster/log)" "*approved the link from*old.raw*" "the log lists what was approved"
+n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "the VM starts with its link"
+is "$(n cat /run/shares.log)" "*pre-start*before*" "and with its hook script as it was then"
+n qm disk resize 710 scsi0 +1M > /dev/null && n sh -c 'qm set 710 --scsi1 nas:710/backed.qcow2 && qm clone 710 711 --storage local && qm destroy 711' > /dev/null
+ok "QEMU's tools follow the link and the backing file"
+
+# --- later changes
+edit vm changed
+refusal=$(n qm start 710); is "$refusal" "*not the script that root has set*" "a changed hook script is refused"
+isnt "$(n cat /run/shares.log)" "*changed*" "and has not run"
+approve "$refusal" && n qm set 710 --delete scsi1 > /dev/null && n qm start 710 > /dev/null && n qm stop 710 > /dev/null
+is "$(n cat /run/shares.log)" "*changed*" "it runs after the printed command"
+
+n ln -sf $work/host/new.raw $nas/images/710/old.raw
+refusal=$(n qm start 710); is "$refusal" "*leads outside*" "a link with another target is refused"
+is "$(finding storage-links)" "*refuses*old.raw*" "and is a finding"
+is "$(n qm set 710 --scsi2 "local:0,import-from=$nas/images/710/old.raw")" "*leads outside*" "also as the source of an import"
+approve "$refusal" && n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "it is followed after the printed command"
+n qemu-img rebase -u -F raw -b $work/host/old.raw $nas/images/710/backed.qcow2
+is "$(n qm set 710 --scsi1 nas:710/backed.qcow2)" "*backing file that is outside*" "another backing file is refused"
+
+# --- backups
+back_up() { n vzdump 710 --storage nas --compress 0 --script $nas/snippets/backup.sh; }
+back_up > /dev/null; is "$(n cat /run/shares.log)" "*backup job-end*" "a backup's script runs as it was at the conversion"
+edit backup forged
+is "$(back_up)" "*not the script that root has set*pvesm approve $nas/snippets/backup.sh*" "but not after a change"
+archive=$(n pvesm list nas --content backup | grep -o '^nas:backup/[^ ]*')
+n sh -c 'qmrestore $0 711 --storage local && qm destroy 711' "$archive" > /dev/null; ok "a VM is restored with the root-only options that it had"
+n sh -c '"$0" create "args: -S" > "$1"' "$(cd "$(dirname "$0")" && pwd)/vma.py" $nas/dump/vzdump-qemu-710-2020_01_01-00_00_00.vma
+for archive in $nas/dump/vzdump-qemu-710-2020_01_01-00_00_00.vma nas:backup/vzdump-qemu-710-2020_01_01-00_00_00.vma; do
+    refusal=$(n qmrestore "$archive" 711); is "$refusal" "*args: -S*pvesm approve*" "another value in $archive is refused"
+done
+approve "$refusal" && n sh -c 'qmrestore $0 711 && qm destroy 711' "$archive" > /dev/null; ok "until root has approved it"
+
+n sh -c 'pvesh delete /cluster/backup/shares && qm set 710 --delete hookscript && qm destroy 710 && pvesm remove nas &&
+    umount $0/nas/dump $0/nas/snippets $0/mount && rm -r $0' $work > /dev/null; ok "all is removed"
