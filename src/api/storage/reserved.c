@@ -206,7 +206,7 @@ api_storage_check_reserved(ApiCall *call, const char *before, const char *after,
 
         if (!check_storage(section, stored, jobs, error)
             || (mounts_anew && !check_covers_none(section, new, error))
-            || !api_storage_check_trust(cfs, stored, section, error)) {
+            || !api_storage_check_trust(stored, section, error)) {
             return false;
         }
     }

@@ -1,15 +1,5 @@
 #include "api/storage/trust.h"
-#include "cfs/client/cluster_version.h"
 #include "storage/trust.h"
-
-/* An unknown version counts as the newer one: the change then fails, or is the safer one. */
-static bool
-knows_trust(CfsClient *cfs)
-{
-    g_autoptr(ClusterVersion) versions = cluster_version_read(cfs, NULL);
-
-    return versions == NULL || versions->version >= STORAGE_TRUST_SINCE;
-}
 
 bool
 api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config, const char *id,
@@ -23,7 +13,7 @@ api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config
     if (api_has_root_rights(call) || section == NULL
         || storage_trust_option(section) == STORAGE_TRUST_OFF
         || (stored != NULL && storage_trust_option(stored) == STORAGE_TRUST_OFF)
-        || !storage_has_other_files(stored, section) || !knows_trust(api_cfs(call, NULL))) {
+        || !storage_has_other_files(stored, section)) {
         return true;
     }
     g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
@@ -33,8 +23,7 @@ api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config
 }
 
 bool
-api_storage_check_trust(CfsClient *cfs, const QSection *stored, const QSection *section,
-                        GError **error)
+api_storage_check_trust(const QSection *stored, const QSection *section, GError **error)
 {
     if (storage_trust_option(section) == STORAGE_TRUST_OFF) {
         return true;
@@ -43,7 +32,7 @@ api_storage_check_trust(CfsClient *cfs, const QSection *stored, const QSection *
         return q_set_error(error, Q_ERROR_DENIED, "only root can make storage '%s' trusted",
                            q_section_id(section));
     }
-    return !storage_has_other_files(stored, section) || !knows_trust(cfs)
+    return !storage_has_other_files(stored, section)
            || q_set_error(error, Q_ERROR_DENIED,
                           "only root can restore the trusted storage '%s': add or change it "
                           "instead, which makes it untrusted",

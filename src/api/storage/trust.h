@@ -2,8 +2,7 @@
 #include "api/method.h"
 #include "storage/core/storage_cfg.h"
 
-/* Only root decides where the files of a trusted storage come from (storage/core/trust.h). While
- * the cluster has nodes that do not know untrusted storages, every storage is trusted. */
+/* Only root decides where the files of a trusted storage come from (storage/core/trust.h). */
 
 /** api_storage_limit_trust: sets `trusted 0` in @config if another user than root has just defined
  *  storage @id, or given it other files. @before: the text of storage.cfg before that change.
@@ -13,5 +12,4 @@ bool api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *c
 
 /** api_storage_check_trust: for a change by another user than root. @stored: (nullable)
  *  Errors: Q_ERROR_DENIED if it makes a storage trusted, or gives a trusted one other files */
-bool api_storage_check_trust(CfsClient *cfs, const QSection *stored, const QSection *section,
-                             GError **error);
+bool api_storage_check_trust(const QSection *stored, const QSection *section, GError **error);

@@ -2,7 +2,6 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "storage/core/prune.h"
-#include "storage/core/trust.h"
 #include "storage/core/volume_id.h"
 
 #define PATHS "/[-/a-zA-Z0-9_.@]*"
@@ -79,7 +78,7 @@ const StorageKey storage_keys[] = {
     { "tagged_only",               STORAGE_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
     { "target",                    STORAGE_STRING, .doc = "iSCSI target." },
     { "thinpool",                  STORAGE_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
-    { "trusted",                   STORAGE_BOOL,   .since = STORAGE_TRUST_SINCE, .doc = "Follow links that lead outside the storage, and run its hook scripts unchecked. Only root can turn it on. Default: 0 on a share, or if another user defines the storage; else 1." },
+    { "trusted",                   STORAGE_BOOL,   .doc = "Follow links that lead outside the storage, and run its hook scripts unchecked. Only root can turn it on. Default: 0 on a share, or if another user defines the storage; else 1." },
     { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name; for S3, the access key." },
     { "vgname",                    STORAGE_STRING, .pattern = NAME, .doc = "Volume group: its name." },
     { "zfs-base-path",             STORAGE_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },

@@ -8,8 +8,6 @@
  * its files come from.
  */
 
-enum { STORAGE_TRUST_SINCE = 5 }; /* the cluster version that knows the key */
-
 /* The option `trusted`, in rising order. */
 typedef enum : unsigned char {
     STORAGE_TRUST_OFF,
