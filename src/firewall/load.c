@@ -1,6 +1,7 @@
 #include "firewall/load.h"
 #include <string.h>
 #include "base/text_lines.h"
+#include "cfs/client/text.h"
 #include "firewall/core/names.h"
 #include "firewall/load_flows.h"
 #include "firewall/load_sdn.h"
@@ -39,6 +40,7 @@ read_optional(CfsClient *cfs, const char *path, char **text, uint64_t *version, 
     size_t length = 0;
     g_autofree char *data = cfs_read(cfs, path, version, &length, &cause);
 
+    cfs_text_warn(path, data, length);
     *text = data != NULL ? q_text_from(data, length) : NULL;
     if (data == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         g_propagate_prefixed_error(error, g_steal_pointer(&cause), "cannot read %s: ", path);

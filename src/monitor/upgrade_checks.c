@@ -208,7 +208,7 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "faulty-section", { "pve/{storage,replication,jobs,ha/resources,ha/rules}.cfg", NULL, has_faulty_section },
       "A storage, job, HA resource or HA rule with an unknown key or another faulty line is inactive",
       "Correct or delete the lines that 'pvecm doctor' names." },
-    { UPGRADE_FROM_0_5, "encoding", { "{pve/{,*/,nodes/*/,nodes/*/qemu-server/}*.{cfg,conf,fw},pve/nodes/*/config,vzdump.conf,default/pveproxy}", .is_not_utf8 = true },
+    { UPGRADE_FROM_0_5, "encoding", { "{pve/{,{ha,firewall,mapping,priv,sdn}/,nodes/*/,nodes/*/qemu-server/}*.{cfg,conf,fw},pve/nodes/*/config,vzdump.conf,default/pveproxy}", .is_not_utf8 = true },
       "A file that is not UTF-8 is converted once, and later ones are not read",
       "Let the editor or script that wrote it write UTF-8." },
     { UPGRADE_FROM_0_5, "avoid-rule", { "pve/ha/rules.cfg", NULL, has_avoid_rule },

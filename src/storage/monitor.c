@@ -678,7 +678,8 @@ on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return;
     }
-    if (ok != NULL && monitor->config != NULL && !cfs_response_is_readable(ok)) {
+    if (ok != NULL && monitor->config != NULL && *monitor->config != '\0'
+        && !cfs_response_is_readable(ok)) {
         return; /* the last good version stays */
     }
     g_free(monitor->config);

@@ -65,14 +65,14 @@ vm=/etc/pve/qemu-server/402.conf
 put $vm '#B\xfcro\nmemory: 64\n'
 before=$(digest $vm)
 is "$(warnings qm config 402)" "*402.conf*UTF-8*line 1*iconv*" "a comment in Latin-1 is reported"
-on node1 qm start 402 2> /dev/null && on node1 qm stop 402 2> /dev/null; ok "the VM starts with it"
+on node1 qm start 402 2> /dev/null; ok "the VM starts with it"
 ! on node1 qm set 402 --cores 2 &> /dev/null && [ "$(digest $vm)" = "$before" ]; ok "a change would lose the letter, and is refused"
 on node1 sh -c "$(remedy qm set 402 --cores 2)" && on node1 qm set 402 --cores 2 > /dev/null
 same "$(get /nodes/node1/qemu/402/config '.description | rtrimstr("\n")')" '"Büro"' "the printed command converts the file"
 
 on node1 pveum user add ada@pve --password long-enough --firstname Jörg
 for case in "storage.cfg UTF-16 pvesm status" "user.cfg WINDOWS-1252 pveum user list" "ha/resources.cfg UTF-16 ha-manager config" \
-    "nodes/node1/qemu-server/402.conf UTF-16LE qm start 402"; do
+    "nodes/node1/qemu-server/402.conf UTF-16LE qm config 402"; do
     read -r file encoding command <<< "$case"
     read -ra command <<< "$command"
     [ "$file" != user.cfg ] || on node1 sed -i 's/J%C3%B6rg/Jörg/' /etc/pve/user.cfg
@@ -85,3 +85,8 @@ for case in "storage.cfg UTF-16 pvesm status" "user.cfg WINDOWS-1252 pveum user 
     on node1 sh -c "$(remedy "${command[@]}")"
     same "$(digest "/etc/pve/$file")" "$before" "the printed command restores it"
 done
+encode $vm UTF-16
+is "$(on node1 qm list)" "*402*running*" "a VM with such a file is listed"
+on node1 qm stop 402; ok "it can be stopped"
+is "$(on node1 qm start 402 2>&1) / $(on node1 qm destroy 402 2>&1)" "*UTF-8*iconv* / *UTF-8*iconv*" "but not started or destroyed"
+on node1 rm $vm

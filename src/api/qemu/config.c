@@ -4,6 +4,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
 #include "base/sorted.h"
+#include "guest/core/line_faults.h"
 #include "guest/device/hook_script.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/volume/attach.h"
@@ -56,6 +57,10 @@ config_run(ApiCall *call, const void *data, GError **error)
     const GuestSection *section = NULL;
 
     if (file == NULL) {
+        return NULL;
+    }
+    if (guest_config_encoding_fault(file->config) != NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "%s", guest_config_encoding_fault(file->config));
         return NULL;
     }
     if (args->snapshot != NULL && args->current) {

@@ -8,14 +8,18 @@
 
 constexpr size_t FILE_MAX_BYTES = 1024UL * 1024;
 
-/* @fault: (transfer full). Daemons read a file again and again. */
-static void
-warn_once(char *fault)
+void
+cfs_text_warn(const char *name, const void *data, size_t size)
 {
     static GMutex mutex;
-    static GHashTable *logged;
-    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&mutex);
+    static GHashTable *logged; /* daemons read a file again and again */
+    g_autofree char *path = g_build_filename(Q_PVE_DIR, name, nullptr);
+    char *fault = q_text_encoding_fault(path, data, size);
 
+    if (fault == nullptr) {
+        return;
+    }
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&mutex);
     if (logged == nullptr) {
         logged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
     }
@@ -34,10 +38,9 @@ cfs_text_decode(const char *name, const void *data, size_t size, GError **error)
     }
     g_autofree char *path = g_build_filename(Q_PVE_DIR, name, nullptr);
     char *text = q_text_decode(path, data, size, error);
-    char *fault = text != nullptr ? q_text_encoding_fault(path, data, size) : nullptr;
 
-    if (fault != nullptr) {
-        warn_once(fault);
+    if (text != nullptr) {
+        cfs_text_warn(name, data, size);
     }
     return text;
 }

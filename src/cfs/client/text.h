@@ -3,6 +3,9 @@
 
 /* Files of /etc/pve as text (base/text_encoding.h). */
 
+/** cfs_text_warn: logs once that the file @name of /etc/pve is not UTF-8, if that is so. */
+void cfs_text_warn(const char *name, const void *data, size_t size);
+
 /** cfs_text_decode: (transfer full): q_text_decode() for the file @name of /etc/pve. It warns once
  *  of a file that is readable although a comment is not UTF-8. */
 char *cfs_text_decode(const char *name, const void *data, size_t size, GError **error);

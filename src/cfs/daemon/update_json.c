@@ -135,7 +135,7 @@ check_no_loss(const Build *build, const char *path, GBytes *content, GError **er
     g_autofree char *full = g_build_filename(Q_PVE_DIR, path, NULL);
     data = g_bytes_get_data(entry->data, &size);
     g_autofree char *fault = q_text_encoding_fault(full, data, size);
-    return fault == NULL || q_set_error(error, Q_ERROR_INVALID, "%s", fault);
+    return fault == NULL || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s", fault);
 }
 
 static bool
@@ -388,8 +388,10 @@ add_all(Build *build, const char *member, AddPart add, GError **error)
             return q_set_error(error, Q_ERROR_INVALID, "\"%s\"[%u] is not an object", member, i);
         }
         if (!add(build, json_node_get_object(node), error)) {
-            /* The message of a limit is meant for the user. */
-            return (error == NULL || !g_error_matches(*error, Q_ERROR, Q_ERROR_FULL))
+            /* The message of a limit or an encoding is meant for the user. */
+            return (error == NULL
+                    || (!g_error_matches(*error, Q_ERROR, Q_ERROR_FULL)
+                        && !g_error_matches(*error, Q_ERROR, Q_ERROR_UNSUPPORTED)))
                    && q_prefix_error(error, "\"%s\"[%u]: ", member, i);
         }
     }

@@ -2,7 +2,10 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"
+#include "base/text_lines.h"
 #include "cfs/client/changes.h"
+#include "cfs/client/text.h"
+#include "guest/core/line_faults.h"
 #include "ha/core/model/resource.h"
 
 #define HA_RESOURCES "ha/resources.cfg"
@@ -60,8 +63,9 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     file->vmid = vmid;
     file->node = g_strdup(node != NULL ? node : cfs_client_node(cfs));
     file->path = guest_file_path(file->node, vmid);
-    file->text = cfs_read(cfs, file->path, &file->version, NULL, &missing);
-    if (file->text == NULL) {
+    size_t size = 0;
+    g_autofree char *bytes = cfs_read(cfs, file->path, &file->version, &size, &missing);
+    if (bytes == NULL) {
         if (g_error_matches(missing, Q_ERROR, Q_ERROR_NOT_FOUND)) {
             complain_missing(cfs, file, error);
         } else {
@@ -69,8 +73,17 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
         }
         return NULL;
     }
+    /* D3: a VM whose file has another encoding still exists, and can be stopped. */
+    g_autoptr(GError) unreadable = NULL;
+    file->text = cfs_text_decode(file->path, bytes, size, &unreadable);
+    if (file->text == NULL) {
+        file->text = q_text_from(bytes, size);
+    }
     file->digest = guest_config_digest(file->text);
     file->config = guest_config_parse(file->text);
+    if (unreadable != NULL) {
+        guest_config_set_encoding_fault(file->config, unreadable->message);
+    }
     return g_steal_pointer(&file);
 }
 

@@ -166,6 +166,22 @@ guest_suspect_clear(gpointer data)
     g_free(suspect->volume);
 }
 
+static const char not_utf8[] = "is not UTF-8";
+
+void
+guest_config_set_encoding_fault(GuestConfig *config, const char *message)
+{
+    config->fault = (GuestLineFault){ 1, true, not_utf8 };
+    g_ptr_array_set_size(config->warnings, 0);
+    g_ptr_array_add(config->warnings, g_strdup(message));
+}
+
+const char *
+guest_config_encoding_fault(const GuestConfig *config)
+{
+    return config->fault.cause == not_utf8 ? config->warnings->pdata[0] : nullptr;
+}
+
 const GuestLineFault *
 guest_config_fault(const GuestConfig *config)
 {

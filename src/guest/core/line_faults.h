@@ -14,5 +14,10 @@ typedef struct {
  *  other one, as @config was parsed */
 const GuestLineFault *guest_config_fault(const GuestConfig *config);
 
+/** guest_config_set_encoding_fault: the file is not UTF-8, so any line may be a disk. @message
+ *  replaces the warnings. guest_config_encoding_fault() returns it, or NULL. */
+void guest_config_set_encoding_fault(GuestConfig *config, const char *message);
+const char *guest_config_encoding_fault(const GuestConfig *config);
+
 /** guest_line_volume: (transfer full) (nullable): the ID of a VM's volume anywhere in @line */
 char *guest_line_volume(const char *line);

@@ -11,6 +11,10 @@ faulty_line_detect(DiskProbe *probe, DiskFault *fault)
     if (file == nullptr) {
         return DISK_UNKNOWN;
     }
+    if (guest_config_encoding_fault(file->config) != nullptr) {
+        fault->text = g_strdup(guest_config_encoding_fault(file->config));
+        return DISK_FAULTY;
+    }
     const GuestLineFault *line = guest_config_fault(file->config);
     if (line != nullptr) {
         fault->text = g_strdup_printf("line %d of its configuration %s. Correct or delete that "

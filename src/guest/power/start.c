@@ -362,10 +362,18 @@ reserve_pci(const Start *start, GError **error)
     return mapped != NULL && guest_pci_reserve("", call->vmid, section, mapped, error);
 }
 
+/* A comment that is not UTF-8 would be rewritten with loss, so the VM starts as its file is. */
+static bool
+keeps_file(const Start *start)
+{
+    return strstr(start->file->text, "\ufffd") != NULL;
+}
+
 static bool
 commit_record(Start *start, const GuestRecord *record, GError **error)
 {
-    g_autofree char *text = guest_config_text(start->config);
+    g_autofree char *text =
+        keeps_file(start) ? g_strdup(start->file->text) : guest_config_text(start->config);
 
     return guest_claim(start->call, start->file, text, start->freed, record, start->start_id, error)
            || q_prefix_error(error, "VM %u was not started: ", start->call->vmid);
@@ -854,7 +862,7 @@ start_inside(Start *start, GError **error)
         return false;
     }
     start->config = start->file->config;
-    if (start->state == NULL) { /* else pending changes wait for a boot */
+    if (start->state == NULL && !keeps_file(start)) { /* else pending changes wait for a boot */
         apply_pending(start, &change);
         guest_forget_state(guest_config_main(start->config), start->freed); /* after an unlock */
         guest_cloudinit_written(start->config);

@@ -50,7 +50,8 @@ take_file(HaMirror *mirror, const char *path, JsonObject *ok)
         return;
     }
     /* D9: a file in another encoding keeps its last good version, on which no commit succeeds. */
-    if (old != NULL && (old->version == version || !cfs_response_is_readable(ok))) {
+    if (old != NULL
+        && (old->version == version || (*old->text != '\0' && !cfs_response_is_readable(ok)))) {
         return;
     }
     HaFile *file = g_new0(HaFile, 1);
