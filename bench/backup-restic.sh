@@ -132,7 +132,7 @@ restic_rows() {
     local rows
     n mkdir -p $repositories "$dir/mount" && n pvesm add restic vault --repository $repositories/vault --password bench &&
         n sh -c "$peers; restic -q -r restic init && borg init -e repokey borg" > /dev/null 2>&1 &&
-        guest_create_idle node1 200 --virtio0 local:1,format=raw > /dev/null && disk=$(n pvesm path local:200/vm-200-disk-0.raw) &&
+        guest_create_idle node1 200 --virtio0 local:1,format=raw --confine 0 > /dev/null && disk=$(n pvesm path local:200/vm-200-disk-0.raw) &&
         n sh -c 'tar -c /usr 2> /dev/null | head -c 1G | dd of="$0" bs=1M conv=notrunc,fsync status=none' "$disk" &&
         n qm start 200 > /dev/null
     lab_result $? "a VM has 1 GiB of this machine's programs, and $(restic version | cut -d ' ' -f 1,2) and $(borg -V) have repositories" || exit

@@ -421,23 +421,6 @@ pki_ca_complaint(const char *ca_pem, const char *key_pem, int64_t now_s)
 }
 
 char *
-pki_distinguished_name(const char *pem, GError **error)
-{
-    g_auto(Certs) certs = { 0 };
-    char name[1024]; /* as much as QEMU takes */
-    size_t size = sizeof name;
-
-    if (!load_certs(pem, &certs, error))
-        return NULL;
-    int rc = gnutls_x509_crt_get_dn(certs.list[0], name, &size);
-    if (rc < 0) {
-        q_set_error(error, Q_ERROR_INVALID, "no distinguished name: %s", gnutls_strerror(rc));
-        return NULL;
-    }
-    return g_strdup(name);
-}
-
-char *
 pki_fingerprint(const char *pem, GError **error)
 {
     g_auto(Certs) certs = { 0 };

@@ -51,10 +51,6 @@ char *pki_cert_complaint(const char *cert, const char *key, const char *ca,
  *  its end. @now_s 0: dates are not looked at. */
 char *pki_ca_complaint(const char *ca, const char *key, int64_t now_s);
 
-/** pki_distinguished_name: Returns: (transfer full): subject of the first certificate in @pem, as
- *  RFC 4514 writes it: "CN=node1.example.org,OU=…" */
-char *pki_distinguished_name(const char *pem, GError **error);
-
 /** pki_fingerprint: Returns: (transfer full): SHA-256 of the first certificate in @pem: "AB:CD:…"
  */
 char *pki_fingerprint(const char *pem, GError **error);

@@ -64,22 +64,3 @@ pki_verify_node(const char *cert_pem, const char *authorities_pem, const char *n
     certificates_clear(&authorities);
     return valid;
 }
-
-char *
-pki_current_authorities(const char *authorities_pem, int64_t now_s)
-{
-    Certificates authorities = certificates_parse(authorities_pem);
-    g_autoptr(GString) current = g_string_new(NULL);
-
-    for (unsigned i = 0; i < authorities.count; i++) {
-        gnutls_datum_t pem = { 0 };
-
-        if (is_current(authorities.list[i], now_s)
-            && gnutls_x509_crt_export2(authorities.list[i], GNUTLS_X509_FMT_PEM, &pem) == 0) {
-            g_string_append_len(current, (const char *)pem.data, pem.size);
-            gnutls_free(pem.data);
-        }
-    }
-    certificates_clear(&authorities);
-    return g_strdup(current->len > 0 ? current->str : authorities_pem);
-}

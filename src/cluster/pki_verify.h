@@ -12,7 +12,3 @@
  */
 bool pki_verify_node(const char *cert_pem, const char *authorities_pem, const char *node,
                      int64_t now_s);
-
-/** pki_current_authorities: (transfer full): the certificates of @authorities_pem that are valid at
- *  @now_s. If none is, the whole text, so that its user reports the cause. */
-char *pki_current_authorities(const char *authorities_pem, int64_t now_s);

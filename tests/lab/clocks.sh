@@ -51,8 +51,8 @@ same "$(for age in 0 100 -100; do ticket_status "$sender" node2 "$age"; echo; do
     "a ticket without a boot is accepted only at its time"
 [ "$(on "$master" pvesh get /nodes/node2/time --output-format json | jq .time)" -gt $((EPOCHSECONDS + 19 * year)) ]
 ok "calls between nodes work, and a node's time is that of its own clock"
-is "$(on node1 qm migrate 100 node2 --online --bwlimit 100000 2>&1)" "*on node 'node2', the clock is * ahead of cluster time*" \
-    "over one connection, QEMU checks certificates by its own clock, which the error names"
+on node1 qm migrate 100 node2 --online --bwlimit 100000 > /dev/null && on node2 qm migrate 100 node1 --online > /dev/null
+ok "so does a migration, over one connection or several"
 lab clock node2 "$year"
 on node1 qm migrate 100 node2 --online > /dev/null
 ok "a VM migrates between them"

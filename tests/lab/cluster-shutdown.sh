@@ -19,7 +19,7 @@ on node1 ha-manager add vm:100 && on node2 qm start 101 && on node3 ha-manager a
     on node2 pvesr create-local-job 101-0 node1 --sync 1 && on node3 pvesr create-local-job 102-0 node1 --schedule yearly &&
     run_job node3 102-0 && within 90 job_in_sync node2 101-0 && within 60 jobs_rest node3
 ok "four VMs run, two of them under HA" || exit
-disk_options() { on node1 sh -c 'tr "\0" "\n" < "/proc/$(cat /run/qemu-server/100.pid)/cmdline"' | grep virtio0; }
+disk_options() { on node1 sh -c 'tr "\0" "\n" < "/proc/$(cat /run/qemu-server/100.pid)/cmdline"' | grep virtio0 | grep -v ^fd=; }
 disk_before=$(disk_options)
 
 is "$(on node2 pvecm shutdown --dry-run 1)" "1. stop VM 103 *2. stop VM 102 *3. stop VM 101 *4. stop VM 100 *: node1 node2 node3" \

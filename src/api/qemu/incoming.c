@@ -2,7 +2,6 @@
 #include "api/qemu/qemu_priv.h"
 #include "cfs/client/queries.h"
 #include "cluster/host_address.h"
-#include "cluster/pki.h"
 #include "cfs/client/cluster_version.h"
 #include "guest/config/host.h"
 #include "guest/migrate/channels.h"
@@ -126,7 +125,7 @@ state_run(ApiCall *call, const void *data, GError **error)
         json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
         add_cpu_offer(answer, args);
         json_object_set_int_member(answer, "channels", channels_of_this_node());
-        /* The source then uses a pre-shared key. A confined QEMU must not get the node's key. */
+        /* A source of release 0.5.0 then uses a pre-shared key, as later ones always do. */
         json_object_set_boolean_member(answer, "confines", TRUE);
     }
     if (task != NULL) {
@@ -228,11 +227,7 @@ static bool
 receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError **error)
 {
     CfsClient *cfs = incoming->call.cfs;
-    g_autofree char *path = g_strdup_printf("nodes/%s/pve-ssl.pem", args->source);
-    g_autofree char *pem = cfs_read(cfs, path, NULL, NULL, error);
-    g_autofree char *dn = pem != NULL ? pki_distinguished_name(pem, error) : NULL;
-    g_autofree char *address = dn == NULL ? NULL
-                               : args->migration_network != NULL
+    g_autofree char *address = args->migration_network != NULL
                                    ? q_local_address(args->migration_network, error)
                                    : cluster_address(cfs, call->node, error);
 
@@ -240,7 +235,6 @@ receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError
         guest_incoming_refuse(incoming, error != NULL ? (*error)->message : "it has no address");
         return false;
     }
-    incoming->source_dn = dn;
     incoming->address = address;
     return guest_incoming(incoming, error);
 }
@@ -261,7 +255,6 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .postcopy = args->postcopy,
         .channels = (int)args->channels,
         .insecure = args->insecure,
-        .psk = args->psk,
         .is_padded = args->padded,
         .bitmaps = args->bitmaps,
         .volumes = args->volumes,

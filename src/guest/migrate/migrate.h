@@ -104,20 +104,18 @@ typedef struct {
     GuestCall call; /* generation: of this node's lease if the guest is under HA */
     const char *id; /* of the migration */
     const char *source;
-    const char *source_dn; /* of the source's certificate: nobody else may connect */
-    const char *address;   /* of this node, where the stream is taken */
-    const char *machine;   /* type that the guest runs with */
-    const char *nets_mtu;  /* (nullable): as in GuestHardware */
-    const char *cpu;       /* (nullable): likewise; an older source does not send it */
-    bool kvm;              /* it runs with KVM */
-    bool is_padded;        /* as in GuestHardware */
-    bool paused;           /* by its user, and is to stay so */
-    bool postcopy;         /* it may come ahead of its memory */
-    int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */
-    bool insecure;         /* that connection has no TLS */
-    bool psk;              /* its TLS uses a key for this migration, not the nodes' certificates */
-    bool bitmaps;        /* dirty bitmaps follow after the switchover (guest/migrate/handover.h) */
-    const char *volumes; /* (nullable): as in GuestMigrate */
+    const char *address;  /* of this node, where the stream is taken */
+    const char *machine;  /* type that the guest runs with */
+    const char *nets_mtu; /* (nullable): as in GuestHardware */
+    const char *cpu;      /* (nullable): likewise; an older source does not send it */
+    bool kvm;             /* it runs with KVM */
+    bool is_padded;       /* as in GuestHardware */
+    bool paused;          /* by its user, and is to stay so */
+    bool postcopy;        /* it may come ahead of its memory */
+    int channels;         /* as in channels.h; 0: QEMU listens itself, for one connection */
+    bool insecure;        /* that connection has no TLS */
+    bool bitmaps;         /* dirty bitmaps follow after the switchover (guest/migrate/handover.h) */
+    const char *volumes;  /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);
     gpointer data;
 } GuestIncoming;

@@ -38,9 +38,8 @@ void migrate_tell_cluster(const Migration *migration, const char *how, const cha
  *  the cluster cannot be asked */
 void migrate_count_leaving(CfsClient *cfs, int *count);
 
-/* TLS: this node's certificate where QEMU reads it, in a folder of its own. */
-bool migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **error);
-/** migrate_tls_add_key: likewise with a pre-shared @key, in hexadecimal, instead of certificates */
+/** migrate_tls_add_key: TLS with a pre-shared @key, in hexadecimal. With the node's own key, a QEMU
+ *  could call the other nodes as this node. */
 bool migrate_tls_add_key(Qmp *qmp, uint32_t vmid, const char *key, bool server, GError **error);
 void migrate_tls_remove(Qmp *qmp, uint32_t vmid); /* @qmp (nullable) */
 /** migrate_tls_stop: the stream goes on as it is; a next one comes by a tunnel, without TLS of

@@ -107,7 +107,7 @@ ask(Source *source, bool begin, GError **error)
             json_object_set_int_member(parameters, "channels", source->channels);
         } else if (source->insecure) {
             json_object_set_boolean_member(parameters, "insecure", TRUE);
-        } else if (source->psk) {
+        } else {
             json_object_set_boolean_member(parameters, "psk", TRUE);
         }
         q_json_set_optional(parameters, "migration_network", job->network);
@@ -157,7 +157,6 @@ look_once(Source *source, bool *ready, GError **error)
                               source->job->target);
     }
     source->target_channels = (int)q_json_int(answer, "channels", 0);
-    source->target_has_psk = json_object_has_member(answer, "confines");
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)
              || (cfs_generation_parse(q_json_string(answer, "generation", ""),

@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-#include "cluster/pki_verify.h"
 #include "guest/confine/confinement.h"
 #include "guest/migrate/migrate_priv.h"
 #include "sys/clock.h"
@@ -160,27 +159,6 @@ tls_folder(uint32_t vmid)
                                        : g_strdup_printf(Q_RUN_DIR "/migrate-%u", vmid);
 }
 
-static bool
-copy_into(CfsClient *cfs, const char *from, const char *folder, const char *name, GError **error)
-{
-    size_t length;
-    g_autofree char *text = cfs_read(cfs, from, NULL, &length, error);
-    g_autofree char *path = g_build_filename(folder, name, NULL);
-
-    return text != NULL && q_file_write_atomic(path, text, length, 0600, error);
-}
-
-/* The cluster's file keeps a replaced CA, and QEMU rejects a file with an expired one. */
-static bool
-write_authorities(CfsClient *cfs, const char *folder, GError **error)
-{
-    g_autofree char *all = cfs_read(cfs, "pve-root-ca.pem", NULL, NULL, error);
-    g_autofree char *text = all != NULL ? pki_current_authorities(all, q_clock_wall_s()) : NULL;
-    g_autofree char *path = g_build_filename(folder, "ca-cert.pem", NULL);
-
-    return text != NULL && q_file_write_atomic(path, text, strlen(text), 0600, error);
-}
-
 /* The 2,048-bit group of RFC 7919, appendix A.1. Without such a file QEMU looks for primes of its
  * own, which takes seconds. */
 static const char dh_group[] = "-----BEGIN DH PARAMETERS-----\n"
@@ -193,40 +171,11 @@ static const char dh_group[] = "-----BEGIN DH PARAMETERS-----\n"
                                "-----END DH PARAMETERS-----\n";
 
 static bool
-write_group(const char *folder, mode_t mode, GError **error)
+write_group(const char *folder, GError **error)
 {
     g_autofree char *path = g_build_filename(folder, "dh-params.pem", NULL);
 
-    return q_file_write_atomic(path, dh_group, strlen(dh_group), mode, error);
-}
-
-/* A key rotation may replace both files between the two copies. */
-static bool
-copy_identity(CfsClient *cfs, const char *folder, bool server, GError **error)
-{
-    const char *node = cfs_client_node(cfs);
-    g_autofree char *cert = g_strdup_printf("nodes/%s/pve-ssl.pem", node);
-    g_autofree char *key = g_strdup_printf("nodes/%s/pve-ssl.key", node);
-    const char *key_name = server ? "server-key.pem" : "client-key.pem";
-    g_autofree char *earlier = cfs_read(cfs, key, NULL, NULL, NULL);
-
-    if (!copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
-        || !copy_into(cfs, key, folder, key_name, error)) {
-        return false;
-    }
-    g_autofree char *later = cfs_read(cfs, key, NULL, NULL, NULL);
-    return g_strcmp0(earlier, later) == 0
-           || (copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
-               && copy_into(cfs, key, folder, key_name, error));
-}
-
-static bool
-fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
-{
-    q_dir_remove(folder);
-    return q_file_make_dir(folder, 0700, error) && write_authorities(cfs, folder, error)
-           && copy_identity(cfs, folder, server, error)
-           && (!server || write_group(folder, 0600, error));
+    return q_file_write_atomic(path, dh_group, strlen(dh_group), 0644, error);
 }
 
 static bool
@@ -237,12 +186,12 @@ delete_object(Qmp *qmp, const char *id, GError **error)
 }
 
 static bool
-add_credentials(Qmp *qmp, const char *type, const char *folder, bool server, GError **error)
+add_credentials(Qmp *qmp, const char *folder, bool server, GError **error)
 {
     JsonObject *arguments = json_object_new();
 
     delete_object(qmp, MIGRATE_OBJECT, NULL); /* of an earlier try, perhaps with an older key */
-    json_object_set_string_member(arguments, "qom-type", type);
+    json_object_set_string_member(arguments, "qom-type", "tls-creds-psk");
     json_object_set_string_member(arguments, "id", MIGRATE_OBJECT);
     json_object_set_string_member(arguments, "endpoint", server ? "server" : "client");
     json_object_set_string_member(arguments, "dir", folder);
@@ -252,25 +201,6 @@ add_credentials(Qmp *qmp, const char *type, const char *folder, bool server, GEr
     json_object_set_string_member(arguments, "priority",
                                   "NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM");
     return qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
-}
-
-bool
-migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **error)
-{
-    g_autofree char *folder = tls_folder(vmid);
-
-    /* With the node's key, a QEMU could call the other nodes as this node. */
-    if (confinement_is_active(vmid)) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "VM %u is confined, which the other node's release does not support",
-                           vmid);
-    }
-    if (!fill_folder(cfs, folder, server, error)) {
-        return false;
-    }
-    bool added = add_credentials(qmp, "tls-creds-x509", folder, server, error);
-    q_dir_remove(folder); /* QEMU has read them */
-    return added;
 }
 
 /* The server reads the key at the handshake, so the file stays until migrate_tls_remove(). */
@@ -287,8 +217,8 @@ migrate_tls_add_key(Qmp *qmp, uint32_t vmid, const char *key, bool server, GErro
            && (chmod(folder, mode) == 0
                || q_set_error_errno(error, errno, "cannot create '%s'", folder))
            && q_file_write_atomic(path, line, strlen(line), 0644, error)
-           && (!server || write_group(folder, 0644, error))
-           && add_credentials(qmp, "tls-creds-psk", folder, server, error);
+           && (!server || write_group(folder, error))
+           && add_credentials(qmp, folder, server, error);
 }
 
 void

@@ -20,12 +20,10 @@ typedef struct {
     char *id, *start_id, *target_boot, *why;
     CfsGeneration own_generation;
     GuestHardware hardware;
-    bool target_has_psk;
-    bool psk;            /* as in GuestIncoming */
     int target_channels; /* the most that it takes */
     int channels;        /* as in channels.h; 0: QEMU has one connection of its own */
     bool insecure;
-    char *address, *key; /* where the target listens; @key: for @channels or @psk */
+    char *address, *key; /* where the target listens; @key: for @channels or TLS */
     int port;
     bool was_running;
     bool paused;     /* by its user */

@@ -252,18 +252,6 @@ run_qemu(Target *target, GError **error)
                           job->postcopy ? GUEST_RUN_POSTCOPY : 0, error);
 }
 
-/* Who may connect: the one whose certificate the source has. */
-static bool
-admit_source(Qmp *qmp, const char *dn, GError **error)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, "qom-type", "authz-simple");
-    json_object_set_string_member(arguments, "id", "migration-source");
-    json_object_set_string_member(arguments, "identity", dn);
-    return qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
-}
-
 /* The port that QEMU has chosen. */
 static bool
 read_port(Target *target, GError **error)
@@ -322,23 +310,6 @@ require_psk(Target *target, GError **error)
 }
 
 static bool
-require_tls(Target *target, GError **error)
-{
-    const GuestIncoming *job = target->job;
-
-    if (job->psk) {
-        return require_psk(target, error);
-    }
-    if (!migrate_tls_add(target->qmp, job->call.cfs, job->call.vmid, true, error)
-        || !admit_source(target->qmp, job->source_dn, error)) {
-        return false;
-    }
-    JsonObject *parameters = q_json_with_string("tls-creds", MIGRATE_OBJECT);
-    json_object_set_string_member(parameters, "tls-authz", "migration-source");
-    return qmp_do(target->qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error);
-}
-
-static bool
 take_channels(Target *target, GError **error)
 {
     const GuestIncoming *job = target->job;
@@ -386,7 +357,7 @@ listen_for_source(Target *target, GError **error)
     expect_bitmaps(target);
     return job->channels > 0
                ? take_channels(target, error)
-               : (job->insecure || require_tls(target, error)) && take_stream(target, error);
+               : (job->insecure || require_psk(target, error)) && take_stream(target, error);
 }
 
 /* ------------------------------------------------------------------ while QEMU starts */

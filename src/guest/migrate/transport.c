@@ -35,7 +35,6 @@ migrate_choose_transport(Source *source)
 
     source->channels = parallel ? MIN(source->target_channels, channels_of_this_node()) : 0;
     source->insecure = job->insecure;
-    source->psk = source->target_has_psk;
 }
 
 static bool
@@ -114,9 +113,7 @@ set_tls(const Source *source, Qmp *qmp, GError **error)
     const GuestCall *call = &source->job->call;
     bool by_qemu = source->channels == 0 && !source->insecure;
 
-    if (by_qemu
-        && !(source->psk ? migrate_tls_add_key(qmp, call->vmid, source->key, false, error)
-                         : migrate_tls_add(qmp, call->cfs, call->vmid, false, error))) {
+    if (by_qemu && !migrate_tls_add_key(qmp, call->vmid, source->key, false, error)) {
         return false;
     }
     JsonObject *parameters = q_json_with_string("tls-creds", by_qemu ? MIGRATE_OBJECT : "");

@@ -1,5 +1,4 @@
 #include "ops/vm/migrate.h"
-#include "cfs/client/conditions.h"
 #include <string.h>
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/datacenter.h"
@@ -113,20 +112,6 @@ has_cluster_max_downtime(CfsClient *cfs)
     return given != NULL;
 }
 
-/* QEMU checks certificates by the system clock of its node. */
-static void
-blame_clock(CfsClient *cfs, const char *node, GError **error)
-{
-    g_autoptr(GPtrArray) conditions = cfs_conditions_read(cfs, node);
-    const NodeCondition *clock = node_conditions_find(conditions, NODE_CLOCK, NULL);
-
-    if (clock != NULL && *error != NULL) {
-        g_autofree char *cause = (*error)->message;
-
-        (*error)->message = g_strdup_printf("%s (on node '%s', %s)", cause, node, clock->text);
-    }
-}
-
 bool
 vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
 {
@@ -195,8 +180,6 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         replication_move_end(move, moved || is_unconfirmed, unknown);
     }
     if (!moved) {
-        blame_clock(guest->cfs, cfs_client_node(guest->cfs), &failed);
-        blame_clock(guest->cfs, target, &failed);
         g_propagate_error(error, g_steal_pointer(&failed));
     }
     return moved;

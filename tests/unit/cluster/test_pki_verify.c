@@ -28,31 +28,10 @@ test_verify(void)
     g_assert_false(pki_verify_node(cert, "none", "node1", then_s));
 }
 
-static void
-test_current_authorities(void)
-{
-    const int64_t then_s = 1000000000, year_s = 365LL * PKI_DAY_S;
-    g_autofree char *key = pki_key_new(PKI_NODE_BITS, NULL);
-    g_autofree char *old = pki_ca_new(key, then_s, NULL);
-    g_autofree char *renewed = pki_ca_new(key, then_s + (8 * year_s), NULL);
-    g_autofree char *both = g_strconcat(renewed, old, NULL);
-    const struct {
-        int years;
-        const char *expected;
-    } cases[] = { { 1, old }, { 9, both }, { 11, renewed }, { 30, both } };
-
-    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_autofree char *text = pki_current_authorities(both, then_s + (cases[i].years * year_s));
-
-        g_assert_cmpstr(text, ==, cases[i].expected);
-    }
-}
-
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/pki/verify", test_verify);
-    g_test_add_func("/pki/current-authorities", test_current_authorities);
     return g_test_run();
 }
