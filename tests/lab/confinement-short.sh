@@ -30,6 +30,9 @@ on node2 sh -c 'cd /mnt/shared && truncate -s 1M public.raw && chmod 666 public.
 for file in /etc/pve/priv/authkey.key $([ "$level" != full ] || echo /mnt/shared/public.raw); do
     is "$(on node2 qm monitor 100 "drive_add 0 file=$file,if=none,format=raw,readonly=on" 2>&1)" "*Permission denied*" "it cannot open $file"
 done
+on node2 sh -c 'truncate -s 1M /run/qemu/module && chmod 644 /run/qemu/module'
+is "$(on node2 qm monitor 100 'drive_add 0 id=module,file=/run/qemu/module,if=none,format=raw,readonly=on' 2>&1)" "OK*" "but what an update of QEMU has saved"
+on node2 sh -c 'qm monitor 100 "drive_del module"; rm /run/qemu/module'
 
 on node2 sh -ec 'qm monitor 100 "screendump /run/screen.ppm"; grep -qa ^P6 /run/screen.ppm; rm /run/screen.ppm'; ok "root gets its screen as a file"
 
