@@ -1,5 +1,6 @@
 #include "base/property_string.h"
 #include <string.h>
+#include "base/regex_cache.h"
 #include "base/sorted.h"
 
 struct QPropertyString {
@@ -29,8 +30,9 @@ bool
 q_matches(const char *pattern, const char *text)
 {
     g_autofree char *whole = g_strdup_printf("\\A(?:%s)\\z", pattern);
+    g_autoptr(GRegex) regex = q_regex(whole, 0);
 
-    return g_regex_match_simple(whole, text, 0, 0);
+    return regex != NULL && g_regex_match(regex, text, 0, NULL);
 }
 
 bool

@@ -9,8 +9,8 @@
 void storage_set_expect(StorageSet *set, const char *text);
 const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
 
-/** storage_batch_begin: until storage_batch_end(), each medium of @set is accepted only once. It is
- *  for a short loop over a VM's volumes. */
+/** storage_batch_begin: until storage_batch_end(), each storage of @set is activated only once. It
+ * is for a short loop over a VM's volumes. */
 void storage_batch_begin(StorageSet *set);
 void storage_batch_end(StorageSet *set);
 

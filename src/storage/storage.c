@@ -35,7 +35,7 @@ struct Storage {
     const QSection *section; /* borrowed from the set's configuration */
     const StoragePlugin *plugin;
     MediumVerdict verdict; /* of the latest activation */
-    unsigned accepted_in;  /* the batch in which its medium was last accepted */
+    unsigned activated_in; /* the batch in which it was last activated */
 };
 
 struct StorageSet {
@@ -366,13 +366,19 @@ storage_known_verdict(const Storage *storage)
     return storage_state_medium(storage->set->states, storage->id);
 }
 
+static bool
+is_active_in_batch(const Storage *storage)
+{
+    return storage->set->batch != 0 && storage->activated_in == storage->set->batch;
+}
+
 /* Makes a file storage reachable, and refuses a medium that is not the storage's (S63). */
 static bool
 attach(Storage *storage, GError **error)
 {
     const StorageSet *set = storage->set;
 
-    if (set->batch != 0 && storage->accepted_in == set->batch) {
+    if (is_active_in_batch(storage)) {
         return true;
     }
     storage->verdict = MEDIUM_EXPECTED;
@@ -386,14 +392,9 @@ attach(Storage *storage, GError **error)
         return true;
     }
     g_autoptr(JsonObject) entry = storage_media_entry(set->media, storage->id);
-    if (!storage_mark_judge(storage->section, entry, set->node, &storage->verdict, error)) {
-        return false;
-    }
-    if (medium_verdict_refuses(storage->verdict)) {
-        return storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error);
-    }
-    storage->accepted_in = set->batch;
-    return true;
+    return storage_mark_judge(storage->section, entry, set->node, &storage->verdict, error)
+           && (!medium_verdict_refuses(storage->verdict)
+               || storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error));
 }
 
 /* A caller would only wait for a dead storage. One on another medium responds, so attach() decides
@@ -421,6 +422,9 @@ storage_activate(Storage *storage, GError **error)
 {
     g_autoptr(GError) no_base = NULL;
 
+    if (is_active_in_batch(storage)) {
+        return true;
+    }
     if (!check_not_dead(storage, error)) {
         return false;
     }
@@ -429,6 +433,7 @@ storage_activate(Storage *storage, GError **error)
         g_free(storage_open_base(storage, &no_base));
     }
     if (attach(storage, error) && storage->plugin->activate(storage->section, error)) {
+        storage->activated_in = storage->set->batch;
         return true;
     }
     if (no_base != NULL && no_base->code != Q_ERROR_NOT_FOUND) {

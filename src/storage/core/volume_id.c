@@ -1,6 +1,7 @@
 #include "storage/core/volume_id.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/regex_cache.h"
 
 struct VolumeId {
     char *storage;
@@ -102,8 +103,7 @@ file_volume_clear(FileVolume *volume)
 static GMatchInfo *
 match(const char *pattern, const char *text)
 {
-    g_autoptr(GRegex) regex =
-        g_regex_new(pattern, G_REGEX_ANCHORED | G_REGEX_DOLLAR_ENDONLY, 0, NULL);
+    g_autoptr(GRegex) regex = q_regex(pattern, G_REGEX_ANCHORED | G_REGEX_DOLLAR_ENDONLY);
     GMatchInfo *info = NULL;
 
     g_assert(regex != NULL);
