@@ -90,11 +90,16 @@ quiet qm disk rescan --vmid 103 && starts 103; ok "the advised command accepts e
 quiet qm set 103 --virtio2 local:$small && quiet qm migrate 103 node2 --targetstorage shared && on node2 qm migrate 103 node1 > /dev/null &&
     edit node1 $file '/^virtio2/d' && lacks 103 virtio2
 ok "a disk that a migration has renamed is missed"
-quiet rm /etc/pve/$file && guest_create_idle node1 103 --scsi0 local:$small --scsi1 local:$small > /dev/null && starts 103
+edit node1 $file '/^meta/,$d' && lacks 103 virtio0; ok "so is one that was cut off with the VM's UUID"
+on node1 sh -c "rm /etc/pve/$file && echo 'memory: 32' > /etc/pve/$file" && quiet vzdump 103 --dumpdir /run/dump
+ok "a file that is written by hand for a new VM lacks nothing"
+quiet rm /etc/pve/qemu-server/102.conf /etc/pve/$file && guest_create_idle node1 102 > /dev/null && starts 102 &&
+    guest_create_idle node1 103 --scsi0 local:$small --scsi1 local:$small > /dev/null && starts 103
 ok "a new VM with that ID does not miss the disks of the earlier one"
 quiet qm disk unlink 103 --idlist scsi1 --force 1 && quiet pvesm alloc local 103 vm-103-disk-1.qcow2 1M && starts 103
 ok "nor a deleted disk whose name is used again"
-quiet qm destroy 103 && on node1 test ! -e /etc/pve/priv/disk-lists/103; ok "a destroyed VM leaves no list of its disks"
+quiet qm destroy 102 --destroy-unreferenced-disks 1 && quiet qm destroy 103 --destroy-unreferenced-disks 1 &&
+    on node1 test ! -e /etc/pve/priv/disk-lists/103; ok "a destroyed VM leaves no list of its disks"
 
 # --- a job is deleted from replication.cfg
 advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "replica-without-job") | .remedy'; }

@@ -6,7 +6,7 @@
 #include "guest/fault/disk_ids.h"
 #include "storage/core/claim_file.h"
 
-/* A list has the line "uuid UUID" of its VM, and a line "KEY VOLUME" for each disk. */
+/* A list has the line "vm UUID HASH", see is_same_vm(), and a line "KEY VOLUME" for each disk. */
 
 constexpr int SINCE_VERSION = 6; /* a node of 0.5.0 would detach a disk without updating the list */
 
@@ -53,13 +53,41 @@ uuid_of(const GuestSection *section)
     return g_ascii_strdown(smbios != nullptr ? q_property_get(smbios, "uuid", "") : "", -1);
 }
 
+/* Returns: (transfer full): of the first key and its value; "" if there is none */
+static char *
+first_line_hash(const GuestSection *section)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    if (keys->len == 0) {
+        return g_strdup("");
+    }
+    g_autofree char *line =
+        g_strconcat(keys->pdata[0], ": ", guest_get(section, keys->pdata[0]), nullptr);
+    return g_strdup_printf("%08x", g_str_hash(line));
+}
+
+/* A file that has lost its UUID with its end still has its first line. Any other file without the
+ * UUID was written by hand for a new VM. */
+static bool
+is_same_vm(const char *header, const GuestSection *section)
+{
+    g_auto(GStrv) listed = g_strsplit(header, " ", 2);
+    g_autofree char *uuid = uuid_of(section), *hash = first_line_hash(section);
+
+    if (g_strv_length(listed) != 2 || *listed[0] == '\0') {
+        return true;
+    }
+    return *uuid != '\0' ? g_str_equal(uuid, listed[0])
+                         : *hash == '\0' || g_str_equal(hash, listed[1]);
+}
+
 /* Returns: (transfer full) (element-type ListedDisk): none if @text is the list of an earlier VM,
  * whose file was replaced by hand */
 static GPtrArray *
 parse(const char *text, const GuestSection *section)
 {
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-    g_autofree char *uuid = uuid_of(section);
     GPtrArray *disks = g_ptr_array_new_with_free_func(listed_disk_free);
 
     for (char **line = lines; *line != nullptr; line++) {
@@ -68,7 +96,7 @@ parse(const char *text, const GuestSection *section)
         if (g_strv_length(words) != 2 || *words[1] == '\0') {
             continue;
         }
-        if (g_str_equal(words[0], "uuid") && *uuid != '\0' && !g_str_equal(words[1], uuid)) {
+        if (g_str_equal(words[0], "vm") && !is_same_vm(words[1], section)) {
             break;
         }
         if (guest_key_find(words[0], nullptr) != nullptr) {
@@ -180,7 +208,7 @@ format(uint32_t vmid, const GPtrArray *lacking, const GuestSection *before,
 {
     g_autoptr(GPtrArray) images = guest_images(after);
     g_autoptr(GString) lines = g_string_new(nullptr);
-    g_autofree char *uuid = uuid_of(after);
+    g_autofree char *uuid = uuid_of(after), *hash = first_line_hash(after);
 
     for (guint i = 0; i < lacking->len; i++) {
         const ListedDisk *disk = lacking->pdata[i];
@@ -194,7 +222,7 @@ format(uint32_t vmid, const GPtrArray *lacking, const GuestSection *before,
             g_string_append_printf(lines, "%s %s\n", image->key, image->volume);
         }
     }
-    return lines->len > 0 ? g_strdup_printf("uuid %s\n%s", uuid, lines->str) : g_strdup("");
+    return lines->len > 0 ? g_strdup_printf("vm %s %s\n%s", uuid, hash, lines->str) : g_strdup("");
 }
 
 static void
