@@ -58,6 +58,10 @@ files_of(const ConfigTree *tree, GArray *origins)
 
             g_array_append_val(file.open, open);
         }
+        /* The history converts what it returns, so it cannot undo a change of the encoding. */
+        if (g_hash_table_contains(tree->encoding_faults, path)) {
+            g_array_set_size(file.open, 0);
+        }
         g_array_append_val(files, file);
     }
     return files;

@@ -35,6 +35,10 @@ config_tree_copy(const ConfigTree *tree)
     for (g_hash_table_iter_init(&iter, tree->files); g_hash_table_iter_next(&iter, &path, &text);) {
         config_tree_set(copy, path, text);
     }
+    for (g_hash_table_iter_init(&iter, tree->encoding_faults);
+         g_hash_table_iter_next(&iter, &path, &text);) {
+        g_hash_table_insert(copy->encoding_faults, g_strdup(path), g_strdup(text));
+    }
     return copy;
 }
 
