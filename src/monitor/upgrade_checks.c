@@ -2,12 +2,10 @@
 #include <glob.h>
 #include <string.h>
 #include "backup/job_fault.h"
-#include "base/datacenter_cfg.h"
 #include "base/section_config.h"
 #include "base/text_encoding.h"
 #include "base/text_lines.h"
 #include "cluster/corosync_conf.h"
-#include "firewall/core/file.h"
 #include "guest/core/config.h"
 #include "guest/core/confine_rule.h"
 #include "guest/core/line_faults.h"
@@ -37,21 +35,6 @@ typedef struct {
         const char *root); /* instead of all that, to compare files with each other */
     bool is_not_utf8;      /* instead of @what */
 } Match;
-
-static bool
-is_unencrypted(const char *text, const char *unused)
-{
-    return datacenter_text_is_insecure(text, "migration")
-           || datacenter_text_is_insecure(text, "replication");
-}
-
-static bool
-has_option(const char *text, const char *name)
-{
-    g_autofree char *value = datacenter_value(text, name);
-
-    return value != NULL;
-}
 
 /* @types: a regex */
 static bool
@@ -142,23 +125,6 @@ has_faulty_section(const char *text, const char *unused)
     return false;
 }
 
-/* @key: "enabled": a job is enabled. "repeat-missed": a job lacks that option. */
-static bool
-has_backup_job(const char *text, const char *key)
-{
-    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
-    const GPtrArray *sections = q_section_config_sections(config);
-    bool standard = strcmp(key, "enabled") == 0;
-
-    for (guint i = 0; i < sections->len; i++) {
-        if (strcmp(q_section_type(sections->pdata[i]), "vzdump") == 0
-            && q_section_get_bool(sections->pdata[i], key, standard) == standard) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* @regex: for "KEY: VALUE" of each option of the VM, pending ones included */
 static bool
 has_vm_option(const char *text, const char *regex)
@@ -182,22 +148,12 @@ has_vm_option(const char *text, const char *regex)
     return false;
 }
 
-static bool
-is_firewall_enabled(const char *text, const char *unused)
-{
-    g_autoptr(FwFile) file = fw_file_parse(FW_FILE_CLUSTER, text);
-    const FwItem *enable = g_hash_table_lookup(file->option_names, "enable");
-
-    return enable != NULL && !q_matches("(?i)0+|no|off|false", enable->value);
-}
-
 typedef struct {
     UpgradeFrom last; /* the newest release that it applies to */
     const char *id;
     Match match;
     const char *text, *remedy;
-    Match only_if; /* optional */
-    Match unless;  /* optional */
+    Match unless; /* optional */
 } Check;
 
 /* clang-format off */
@@ -244,79 +200,9 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_5, "two-writers", { .find = upgrade_find_two_writers },
       "A VM does not start or fail over while another drive writes to one of its volumes",
       "Detach the volume from one of them. If it is raw and the guests coordinate their writes, give each drive shared=1." },
-
-    { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", NULL, is_unencrypted },
-      "type=insecure and migration_unsecure take effect, so memory and disks are sent without encryption",
-      "Remove it to keep the encryption." },
-    { UPGRADE_FROM_0_3, "verify", { "pve/replication.cfg", "local", has_section },
-      "A lost replica on a directory or LVM may have been refilled with only the changed blocks",
-      "After the upgrade, run for each such job: pvesr verify JOB" },
-
-    { UPGRADE_FROM_0_2, "pci-mapping", { "pve/mapping/pci.cfg", "iommugroup=|subsystem-id=" },
-      "iommugroup and subsystem-id of a PCI mapping are checked",
-      "Find outdated values with: pvesh get /cluster/mapping/pci --check-node NODE" },
-    { UPGRADE_FROM_0_2, "drop-in", { "systemd/system/quorate-*.service.d/*.conf", "^(Environment|Limit)" },
-      "QEMU does not inherit environment variables or limits from the services",
-      "Check whether a VM relies on them." },
-    { UPGRADE_FROM_0_2, "openid-proxy", { "pve/domains.cfg", "openid", has_section },
-      "OpenID logins go through the cluster's http_proxy",
-      "Check that the proxy can reach the provider.",
-      { "pve/datacenter.cfg", "http_proxy", has_option } },
-    { UPGRADE_FROM_0_2, "backup-script", { "{pve/jobs.cfg,vzdump.conf}", "^([ \\t]+script[ \\t]|script:)" },
-      "Backup hook scripts run; they were skipped",
-      "Check that they exist on each node." },
-    { UPGRADE_FROM_0_2, "backup-missed", { "pve/jobs.cfg", "repeat-missed", has_backup_job },
-      "A backup job without repeat-missed skips the VMs of a node that is offline",
-      "Set repeat-missed if they should be backed up when the node returns." },
-    { UPGRADE_FROM_0_2, "iscsi", { "pve/storage.cfg", "iscsi(direct)?", has_section },
-      "iSCSI storages log in with the name in /etc/iscsi/initiatorname.iscsi",
-      "Admit each node's name on the target." },
-    { UPGRADE_FROM_0_2, "mounts", { "pve/storage.cfg", "cifs|cephfs", has_section },
-      "Storages of the types cifs and cephfs are mounted; they were unusable",
-      "Disable those that should not be mounted, and install cifs-utils or ceph-common for the others." },
     { UPGRADE_FROM_0_5, "efi", { VMS, "efidisk0:(?!.*efitype=4m).*", has_vm_option },
       "Debian 13 does not ship the 2 MB UEFI firmware",
       "Before you upgrade Debian, replace the EFI disk or save /usr/share/OVMF/OVMF_CODE.fd." },
-
-    { UPGRADE_FROM_0_1, "affinity", { "pve/ha/rules.cfg", "^node-affinity:(?s:.*)^[a-z]+-affinity:|^resource-affinity:(?s:.*)^node-affinity:" },
-      "Combinations of HA rules that 0.1.0 ignores take effect, and VMs may migrate",
-      "Remove or disable the rules that 'ha-manager rules config' lists with errors, unless you want them." },
-    { UPGRADE_FROM_0_1, "acl", { "pve/user.cfg", "^acl:[01]:([^/:]|[^:\\n]*//|[^:\\n]+/:)|^pool:([^:\\n]*:){3}[^:\\n]" },
-      "ACL paths with missing or extra slashes take effect, and a storage gets the permissions of all its pools",
-      "Review them with: pveum acl list" },
-    { UPGRADE_FROM_0_1, "comments", { "{" VMS ",pve/user.cfg}", "^[a-z][^#\\n]*[ \\t]#" },
-      "Lines with a comment after the value are read differently",
-      "Review these lines." },
-    { UPGRADE_FROM_0_1, "storage-rights", { "pve/user.cfg", "^acl:" },
-      "Growing disks, saving a VM's memory and creating replication jobs need Datastore.AllocateSpace",
-      "Give it to the users who do that." },
-    { UPGRADE_FROM_0_1, "tls-key", { "default/pveproxy", "^TLS_KEY_FILE=[\"']?/etc/pve/(?!local/)" },
-      "The proxy cannot read the key of TLS_KEY_FILE",
-      "Move it to /etc/pve/local." },
-    { UPGRADE_FROM_0_1, "notifications", { "pve/{replication,notifications}.cfg", ".+", has_section },
-      "One node sends all notifications, and notifications.cfg takes effect",
-      "If you rely on mail, install sendmail on every node." },
-    { UPGRADE_FROM_0_1, "gpu", { VMS, "hostpci[0-9]+:.*x-vga=(?i:1|on|yes|true).*", has_vm_option },
-      "From its next start, a VM with x-vga has its GPU as its only display",
-      "Set 'vga: std' if it needs the console." },
-    { UPGRADE_FROM_0_1, "firewall", { "pve/firewall/cluster.fw", NULL, is_firewall_enabled },
-      "The firewall takes effect on each node as it is upgraded",
-      "To review the rules first, set 'enable: 0'." },
-    { UPGRADE_FROM_0_1, "backup-jobs", { "pve/jobs.cfg", "enabled", has_backup_job },
-      "Backup jobs begin to run, and to prune old backups",
-      "Add 'enabled 0' to those that you do not want." },
-    { UPGRADE_FROM_0_1, "sdn", { "pve/sdn/.running-config", "\"type\"" },
-      "An upgraded node builds the software-defined networks at once",
-      "Review them first." },
-    { UPGRADE_FROM_0_1, "root-options", { VMS, "^(args|hookscript):|^[a-z].*(romfile=|: /)" },
-      "In 0.1.0, a user with VM.Config.CDROM can set options that only root may set",
-      "Check who has set args, hookscript, romfile and host paths. A disk given as /dev/sdX needs shared=1 to fail over." },
-    { UPGRADE_FROM_0_1, "tokens", { "pve/user.cfg", "^token:" },
-      "The secrets of API tokens that 0.1.0 created may be predictable",
-      "After the upgrade, run for each: pveum user token modify USER TOKEN --regenerate 1" },
-    { UPGRADE_FROM_0_1, "fence-passwords", { "pve/ha/fence.cfg", "passw" },
-      "Decision records of 0.1.0 may contain the passwords of fence devices",
-      "Change them if you have shared a record." },
 };
 /* clang-format on */
 
@@ -364,7 +250,6 @@ upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found,
         const Check *check = &checks[i];
 
         if (from > check->last
-            || (check->only_if.files != NULL && !has_match(root, &check->only_if))
             || (check->unless.files != NULL && has_match(root, &check->unless))) {
             continue;
         }

@@ -7,10 +7,7 @@
  */
 
 typedef enum {
-    UPGRADE_FROM_0_1,
-    UPGRADE_FROM_0_2,
-    UPGRADE_FROM_0_3,
-    UPGRADE_FROM_0_4,
+    UPGRADE_FROM_0_4, /* or older, from which the package does not upgrade */
     UPGRADE_FROM_0_5,
 } UpgradeFrom;
 

@@ -203,11 +203,7 @@ static JsonNode *
 doctor_run(ApiCall *call, const void *data, GError **error)
 {
     const char *from = ((const DoctorArgs *)data)->upgrade_from;
-    UpgradeFrom release = g_strcmp0(from, "0.1.0") == 0   ? UPGRADE_FROM_0_1
-                          : g_strcmp0(from, "0.2.0") == 0 ? UPGRADE_FROM_0_2
-                          : g_strcmp0(from, "0.3.0") == 0 ? UPGRADE_FROM_0_3
-                          : g_strcmp0(from, "0.4.0") == 0 ? UPGRADE_FROM_0_4
-                                                          : UPGRADE_FROM_0_5;
+    UpgradeFrom release = g_strcmp0(from, "0.5.0") == 0 ? UPGRADE_FROM_0_5 : UPGRADE_FROM_0_4;
     JsonObject *result = from == NULL ? api_check_cluster(call, false, error)
                                       : monitor_doctor_upgrade(release, error);
 

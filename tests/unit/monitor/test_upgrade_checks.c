@@ -35,59 +35,26 @@ test_files(void)
 {
     /* clang-format off */
     static const struct {
-        const char *file, *text, *from_0_1, *from_0_2;
+        const char *file, *text, *expected;
     } cases[] = {
-        { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "encoding", "encoding" },
-        { VM, "cpu: custom-a\nefidisk0: a:b\n", "efi", "efi" },
-        { VM, "cores: 2 # note\nhostpci0: 01:00,x-vga=1\nscsi0: /dev/sdb\n", "comments gpu root-options", "" },
-        { VM, "scsi0: a:1/vm-1-disk-0.qcow2,shared=1\nscsi1: a:1/vm-1-disk-0.qcow2,shared=1\n", "two-writers", "two-writers" },
-        { VM, "scsi0: a:vm-1-disk-0\nscsi1: a:vm-1-disk-0,shared=1\n", "two-writers", "two-writers" },
-        { VM, "scsi0: a:vm-1-disk-0,shared=1\nscsi1: a:vm-1-disk-0,shared=1\nscsi2: a:vm-1-disk-1\n", "", "" },
-        { "pve/mapping/pci.cfg", "a\n\tmap id=1:2,iommugroup=3\n", "pci-mapping", "pci-mapping" },
-        { "systemd/system/quorate-lrmd.service.d/a.conf", "[Service]\nLimitNOFILE=9\n", "drop-in", "drop-in" },
-        { "pve/corosync.conf", "node {\nnodeid: 1\n}\n", "", "" },
-        { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: passive\n}\n", "link-mode", "link-mode" },
-        { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: active\n}\n", "", "" },
-        { "pve/corosync.conf", TWO_LINKS "totem {\ninterface {\nlinknumber: 1\nknet_link_priority: 5\n}\n}\n", "", "" },
-        { "pve/domains.cfg", "openid: a\n", "", "" },
-        { "pve/sdn/.running-config", "{\"gateway\":\"10.0.0.1\"}", "forwarding", "forwarding" },
-        { "vzdump.conf", "#script: a\n", "", "" },
-        { "vzdump.conf", "script: /a\n", "backup-script", "backup-script" },
-        { "pve/jobs.cfg", "vzdump: a\n\tenabled 0\n\trepeat-missed 1\n", "", "" },
-        { "pve/jobs.cfg", "vzdump: a\n\tall 1\n\nvzdump: b\n\tenabled 0\n\trepeat-missed 1\n", "backup-missed backup-jobs", "backup-missed" },
-        { "pve/storage.cfg", "nfs: a\n\niscsidirect: b\n", "shares iscsi", "shares iscsi" },
-        { "pve/storage.cfg", "dir: a\n\ncifs: b\n", "shares mounts", "shares mounts" },
-        { "pve/ha/rules.cfg", "node-affinity: a\n\tnodes b\n", "", "" },
-        { "pve/ha/rules.cfg", "node-affinity: a\n\nresource-affinity: b\n", "affinity", "" },
-        { "pve/user.cfg", "user:a@pve:1:0:::\npool:p::100::\n", "", "" },
-        { "pve/user.cfg", "acl:1:/:a@pve:R:\nacl:1:/vms/1:a@pve:R:\n", "storage-rights", "" },
-        { "pve/user.cfg", "acl:1:/vms/:a@pve:R:\ntoken:a@pve!t:0:1::\n", "responses acl storage-rights tokens", "responses" },
-        { "pve/user.cfg", "pool:p::100:nas:\n", "acl", "" },
-        { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/local/a.key\"\n", "", "" },
-        { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/a.key\"\n", "tls-key", "" },
-        { "pve/replication.cfg", "local: 100-0\n", "verify notifications", "verify" },
-        { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 0\n", "", "" },
-        { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 1\n", "firewall", "" },
-        { "pve/sdn/.running-config", "{\"zones\":{\"ids\":{\"a\":{\"type\":\"simple\"}}}}", "sdn", "" },
-        { "pve/ha/fence.cfg", "device a fence_ipmilan password=b\n", "fence-passwords", "" },
+        { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "encoding" },
+        { VM, "cpu: custom-a\nefidisk0: a:b\n", "efi" },
+        { VM, "scsi0: a:1/vm-1-disk-0.qcow2,shared=1\nscsi1: a:1/vm-1-disk-0.qcow2,shared=1\n", "two-writers" },
+        { VM, "scsi0: a:vm-1-disk-0\nscsi1: a:vm-1-disk-0,shared=1\n", "two-writers" },
+        { VM, "scsi0: a:vm-1-disk-0,shared=1\nscsi1: a:vm-1-disk-0,shared=1\nscsi2: a:vm-1-disk-1\n", "" },
+        { "pve/corosync.conf", "node {\nnodeid: 1\n}\n", "" },
+        { "pve/corosync.conf", TWO_LINKS "totem {\nlink_mode: passive\n}\n", "link-mode" },
+        { "pve/sdn/.running-config", "{\"gateway\":\"10.0.0.1\"}", "forwarding" },
+        { "pve/storage.cfg", "nfs: a\n\niscsidirect: b\n", "shares" },
+        { "pve/storage.cfg", "dir: a\n\ncifs: b\n", "shares" },
+        { "pve/user.cfg", "acl:1:/vms/:a@pve:R:\ntoken:a@pve!t:0:1::\n", "responses" },
     };
     /* clang-format on */
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_1, cases[i].from_0_1);
-        assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_2, cases[i].from_0_2);
+        assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_5, cases[i].expected);
     }
-    assert_finds(VM, "cpu: custom-a\nefidisk0: a:b\n", UPGRADE_FROM_0_3, "efi");
-    assert_finds("pve/datacenter.cfg", "migration: secure\n", UPGRADE_FROM_0_3, "");
-    assert_finds("pve/datacenter.cfg", "migration: type=insecure\npve-compat: 1\n",
-                 UPGRADE_FROM_0_3, "pve-compat insecure");
-    assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\n", UPGRADE_FROM_0_3, "insecure");
-    assert_finds("pve/datacenter.cfg", "migration-unsecure: Yes # fast\n", UPGRADE_FROM_0_3,
-                 "insecure");
-    assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\nmigration: secure\n",
-                 UPGRADE_FROM_0_3, "");
-    assert_finds("pve/datacenter.cfg", "replication: insecure\npve_compat: ON\n", UPGRADE_FROM_0_3,
-                 "pve-compat insecure");
+    assert_finds(VM, "cpu: custom-a\nefidisk0: a:b\n", UPGRADE_FROM_0_4, "efi");
     assert_finds("pve/datacenter.cfg", "pve-compat: 1\n", UPGRADE_FROM_0_5, "pve-compat");
     assert_finds("pve/datacenter.cfg", "ha: shutdown_policy=freeze\n", UPGRADE_FROM_0_5, "");
     assert_finds("pve/datacenter.cfg", "ha: tolerance=9\n", UPGRADE_FROM_0_5, "kept-settings");
@@ -95,8 +62,6 @@ test_files(void)
                  "kept-settings");
     assert_finds("pve/user.cfg", "token:a@pve!b:0:1::\n", UPGRADE_FROM_0_5, "responses");
     assert_finds("pve/storage.cfg", "iscsi: a\n", UPGRADE_FROM_0_5, "open-iscsi");
-    assert_finds("pve/jobs.cfg", "vzdump: a\n\tenabled no\n\trepeat-missed yes\n", UPGRADE_FROM_0_1,
-                 "");
 }
 
 int
