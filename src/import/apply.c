@@ -14,6 +14,7 @@
 #include "ops/cluster/tree.h"
 #include "ops/conversion/table.h"
 #include "ops/ha/files.h"
+#include "storage/approvals.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 
@@ -220,11 +221,12 @@ journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
         }
         journal_add(journal, tree, paths->pdata[i]);
     }
-    if (!g_hash_table_contains(source->files, HA_RULES_FILE)) {
-        journal_add(journal, tree, HA_RULES_FILE);
-    }
-    if (!g_hash_table_contains(source->files, CONVERSION_FILE)) {
-        journal_add(journal, tree, CONVERSION_FILE);
+    static const char *const derived[] = { HA_RULES_FILE, CONVERSION_FILE, APPROVALS_FILE,
+                                           SCRIPT_APPROVALS_FILE };
+    for (size_t i = 0; i < G_N_ELEMENTS(derived); i++) {
+        if (!g_hash_table_contains(source->files, derived[i])) {
+            journal_add(journal, tree, derived[i]);
+        }
     }
     if (disarmed) {
         g_string_append_printf(journal, "%c %s\n", WAS_DISARMED, STATUS_FILE);
@@ -486,6 +488,11 @@ convert_and_hold(Ops *ops, const ImportSource *source, GError **error)
     bool is_current = source->manifest != nullptr
                       && q_json_int(source->manifest, "cluster-version", 0) >= FORMAT_VERSION;
 
+    /* This node's own file may record an earlier conversion, of other storages. */
+    if (!is_current && !g_hash_table_contains(source->files, APPROVALS_FILE)
+        && !cfs_write(ops->cfs, APPROVALS_FILE, "{}", CFS_ANY, error)) {
+        return false;
+    }
     if (!is_current && !cfs_write(ops->cfs, CONVERSION_FILE, "", CFS_ANY, error)) {
         return false;
     }

@@ -68,7 +68,8 @@ static const char unchecked[] =
 
 /* Records that Quorate keeps for itself, and that stay true. */
 static const char records[] =
-    "priv/disk-history/* priv/disk-ids/* priv/conversion backup-success.json";
+    "priv/disk-history/* priv/disk-ids/* priv/conversion priv/approvals.json "
+    "priv/hookscripts.json backup-success.json";
 
 static bool
 matches(const char *patterns, const char *path)

@@ -76,6 +76,9 @@ n sh -c 'pvesm add nfs far --server 127.0.0.1 --export /a --disable 1 &&
 same "$(n pvesm path far:100/a.raw) $(as_real_host pvesm path far:100/a.raw)" "nfs://127.0.0.1/a/images/100/a.raw /mnt/pve/far/images/100/a.raw" \
     "a host mounts NFS, unless the lab has chosen libnfs"
 is "$(as_real_host pvesm path san:0.0.1.scsi-360000000000000000e00000000010001)" "/dev/*" "and uses the kernel's iSCSI initiator"
+if ! command -v iscsiadm > /dev/null; then
+    is "$(as_real_host pvesm add iscsi other --portal 127.0.0.1 --target iqn.2026-01.test:b)" "*apt install open-iscsi*" "which needs its package"
+fi
 n sh -c 'pvesm remove far && pvesm remove san'
 
 n sh -c 'qm destroy 700 && pvesm remove his && pvesm remove hooks && pveum user delete sam@pve' > /dev/null; ok "all is removed"
