@@ -1,6 +1,7 @@
-"""hidden_vm.py URL HEADER HEADER: calls every GET method of /openapi as two administrators. The second has NoAccess on one VM.
+"""hidden_vm.py URL HEADER HEADER: calls every GET method of /openapi as two administrators.
 
-That VM must be in none of the second's responses, and the other VM must remain in them. hidden-vm.sh creates both.
+The second has NoAccess on one VM. That VM must be in none of her responses, and the other VM must remain in them.
+hidden-vm.sh creates both.
 """
 import http.client
 import itertools
@@ -11,7 +12,7 @@ import sys
 from urllib.parse import quote, urlencode, urlsplit
 
 HIDDEN, OPEN = "7654321", "4242"
-DESCRIPTION = re.compile(r"hidden(name|tag|note|snapshot|alias|comment|job|replica)|10\.77\.0\.199|02:00:00:AB:CD:EF", re.IGNORECASE)
+DESCRIPTION = re.compile(r"(?i)hidden(name|tag|note|snapshot|alias|comment|job|replica)|10\.77\.0\.199|02:00:00:AB:CD:EF")
 # A diff, a task's log or a sentence about both VMs is withheld as a whole.
 INDIVISIBLE = re.compile(r"/revisions/|vzdump%3A%3A|upgrade-from|/ha/record")
 NOT_CALLED = {
@@ -37,16 +38,17 @@ def column(path, name):
 
 # Values of parameters. A required parameter that is not listed gets the first value of its enum, or else a dummy.
 SAMPLES = {
-    "node": ["node1"], "vmid": [HIDDEN, OPEN], "guest": [HIDDEN], "sid": [f"vm:{HIDDEN}", f"vm:{OPEN}"], "resource": [f"vm:{HIDDEN}"],
-    "id": ["both", "alone", "rest", f"{HIDDEN}-0"], "rule": ["both", "pair"], "poolid": ["both"], "storage": ["local", "shared"],
+    "node": ["node1"], "vmid": [HIDDEN, OPEN], "guest": [HIDDEN],
+    "sid": [f"vm:{HIDDEN}", f"vm:{OPEN}"], "resource": [f"vm:{HIDDEN}"], "storage": ["local", "shared"],
+    "id": ["both", "alone", "rest", f"{HIDDEN}-0"], "rule": ["both", "pair"], "poolid": ["both"],
     "zone": ["lab"], "vnet": ["inner"], "ipam": ["pve"], "userid": ["ada@pve"], "first": ["1"], "last": ["1000"],
     "upgrade-from": ["0.1.0"], "history": ["1"], "all": ["1"], "full": ["1"], "source": ["all"], "limit": ["1000"],
     "volume": column("/nodes/node1/storage/shared/content", "volid") + column("/nodes/node1/storage/local/content", "volid"),
     "upid": column("/nodes/node1/tasks", "upid"),
     "revision": column("/cluster/revisions?limit=30", "revision"),
 }
-EXTRA = ["/metrics", "/nodes/node2/storage/local/content", "/nodes/node2/replication?all=1", "/nodes/node2/tasks", "/nodes/node2/syslog",
-         "/nodes/node1/syslog?limit=5000", "/nodes/node1/journal?lastentries=5000",
+EXTRA = ["/metrics", "/nodes/node2/storage/local/content", "/nodes/node2/replication?all=1", "/nodes/node2/tasks",
+         "/nodes/node2/syslog", "/nodes/node1/syslog?limit=5000", "/nodes/node1/journal?lastentries=5000",
          "/cluster/preflight?action=reboot&id=node1", "/cluster/preflight?action=maintenance&id=node1",
          "/cluster/preflight?action=remove-storage&id=local", "/cluster/preflight?action=remove-backup&id=both"]
 
@@ -61,7 +63,8 @@ def requests(path, parameters):
         for more in [{}, *optional]:
             given = dict(zip(required, values, strict=True)) | more
             query = urlencode({name: value for name, value in given.items() if f"{{{name}}}" not in path})
-            yield re.sub(r"\{(\w+)\}", lambda match, given=given: quote(given[match[1]], safe=""), path) + ("?" + query if query else "")
+            filled = path.format_map({name: quote(value, safe="") for name, value in given.items()})
+            yield filled + ("?" + query if query else "")
 
 
 methods = json.loads(get(ADA, "/openapi")[1].split(" ", 1)[1])["data"]["paths"]

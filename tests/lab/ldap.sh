@@ -89,7 +89,7 @@ at_admin ldapdelete uid=kim,ou=staff,dc=example,dc=org
 is "$(login kim@corp "$ticket")" "*invalid PVE ticket*" "but not when it has her no more"
 
 # --- entries as Active Directory has them. This server takes no NAME@DOMAIN for a login: the ticket is made by hand.
-on node1 pveum realm add win --type ad --domain example.org --server1 127.0.0.1 --port 3890 \
+on node1 pveum realm add win --type ad --domain example.org --server1 127.0.0.1 --port 3890 --capath /etc/pve/pve-root-ca.pem \
     --bind_dn uid=search,ou=staff,dc=example,dc=org --password for-search
 on node1 pveum user add joe@win
 plain=$(printf 'PVE:joe@win:%08X' $((EPOCHSECONDS - 60)))

@@ -102,6 +102,8 @@ sdn set /zones/lab --nodes node2
 is "$(sdn_apply)" "*node 'node1': vnet 'inner' would be removed, but is used by VM 100*" "its vnet cannot be taken away"
 sdn create /rollback
 on node1 qm stop 100
+on node1 qm destroy 100 > /dev/null && on node1 qm destroy 102 > /dev/null && sdn set /zones/lab --nodes node2 && sdn_apply > /dev/null
+soon 10 0 "forwarding ends with the node's last gateway" on node1 cat /proc/sys/net/ipv4/ip_forward
 probes_remove node1 node2
 
 # --- quorum and a node that was off
