@@ -161,7 +161,7 @@ journey('a group, a role and a realm are made, after a change of mind', async (i
         await dialog.getByRole('button', { name: 'Add' }).click();
         await it.getByRole('cell', { name: 'office', exact: true }).waitFor();
     }
-    assert.match(on('node1', 'cat', '/etc/pve/domains.cfg'), /mode ldap\+starttls\n[^]*verify 1\n/);
+    assert.match(on('node1', 'cat', '/etc/pve/domains.cfg'), /mode ldap\+starttls\n[^]*verify 1/);
 });
 
 journey('a form stays when keys are hit by mistake, and Next goes as fast as one clicks', async (it) => {
