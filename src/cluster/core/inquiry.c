@@ -108,10 +108,16 @@ respond(Inquiry *inquiry, const Ping *request, int64_t now_ms)
     inquiry->send(ping.to, &ping, inquiry->data);
 }
 
+static bool
+is_fresh(const Ping *response, int64_t now_ms)
+{
+    return now_ms - response->asked_ms <= FRESH_MS;
+}
+
 static const Ping *
 if_fresh(const Ping *response, int64_t now_ms)
 {
-    return response != NULL && now_ms - response->asked_ms <= FRESH_MS ? response : NULL;
+    return response != NULL && is_fresh(response, now_ms) ? response : NULL;
 }
 
 void
@@ -125,7 +131,7 @@ inquiry_receive(Inquiry *inquiry, const Ping *ping, int64_t now_ms)
         return;
     } else if (ping->kind == PING_QUESTION || ping->kind == PING_SURVEY) {
         respond(inquiry, ping, now_ms);
-    } else if (ping->nonce == inquiry->nonce && if_fresh(ping, now_ms) != NULL) {
+    } else if (ping->nonce == inquiry->nonce && is_fresh(ping, now_ms)) {
         g_hash_table_insert(ping->kind == PING_ANSWER ? inquiry->answers : inquiry->reports,
                             GUINT_TO_POINTER(ping->from), g_memdup2(ping, sizeof *ping));
     }

@@ -210,18 +210,27 @@ fw_option_check(const FwOption *option, const char *value, GError **error)
                        option->name, expected);
 }
 
+static const FwOption *
+known_option(FwFileKind kind, const char *name)
+{
+    const FwOption *option = fw_option_find(kind, name);
+
+    g_assert(option != NULL);
+    return option;
+}
+
 const char *
 fw_option_text(const FwFile *file, FwFileKind kind, const char *name)
 {
     const FwItem *item = file != NULL ? g_hash_table_lookup(file->option_names, name) : NULL;
 
-    return item != NULL ? item->value : fw_option_find(kind, name)->fallback;
+    return item != NULL ? item->value : known_option(kind, name)->fallback;
 }
 
 int64_t
 fw_option_int(const FwFile *file, FwFileKind kind, const char *name)
 {
-    const FwOption *option = fw_option_find(kind, name);
+    const FwOption *option = known_option(kind, name);
     int64_t number = g_ascii_strtoll(fw_option_text(file, kind, name), NULL, 10);
 
     return option->type == FW_OPTION_INTEGER ? CLAMP(number, option->min, option->max) : number;

@@ -247,7 +247,8 @@ disk_health_pool(const char *text)
         if (q_matches(" *[a-z]+:( .*)?", *line)) {
             g_free(key);
             key = g_strndup(start, strcspn(start, ":"));
-            start = labelled(start, key);
+            start += strlen(key) + 1;
+            start += strspn(start, " \t");
         }
         if (key == NULL || *start == '\0') {
             continue;

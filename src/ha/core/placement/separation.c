@@ -322,7 +322,9 @@ separation_is_left_to_partner(HaRound *round, const HaService *service)
     if (group == NULL || group->preferences->len == 0 || !is_active(round, service)) {
         return false;
     }
-    Claim own = claim_of(round, group, representative(round, group));
+    const HaService *shown = representative(round, group);
+    g_assert(shown != NULL); /* @service is an active member */
+    Claim own = claim_of(round, group, shown);
     if (own.crowding == 0 || own.crowding >= START_FAILED / 2) {
         return false;
     }

@@ -161,6 +161,16 @@ form_groups(HaAffinity *affinity)
     }
 }
 
+/* Each resource that a rule names has a group. */
+static HaGroup *
+group_of_member(HaAffinity *affinity, const char *sid)
+{
+    HaGroup *group = (HaGroup *)ha_affinity_group(affinity, sid);
+
+    g_assert(group != NULL);
+    return group;
+}
+
 static void
 attach_preference(HaAffinity *affinity, HaRule *rule)
 {
@@ -169,7 +179,7 @@ attach_preference(HaAffinity *affinity, HaRule *rule)
     *set = (HaApartSet){ rule, g_ptr_array_new() };
     g_ptr_array_add(affinity->preferences, set);
     for (guint i = 0; i < rule->resources->len; i++) {
-        HaGroup *group = (HaGroup *)ha_affinity_group(affinity, rule->resources->pdata[i]);
+        HaGroup *group = group_of_member(affinity, rule->resources->pdata[i]);
         guint known = group->preferences->len;
 
         add_once(affinity, &group->preferences, set);
@@ -193,7 +203,7 @@ attach_rule(HaAffinity *affinity, HaRule *rule)
         g_ptr_array_add(affinity->sets, set);
     }
     for (guint i = 0; i < rule->resources->len; i++) {
-        HaGroup *group = (HaGroup *)ha_affinity_group(affinity, rule->resources->pdata[i]);
+        HaGroup *group = group_of_member(affinity, rule->resources->pdata[i]);
         if (set != NULL) {
             g_ptr_array_add(set->groups, group);
             add_once(affinity, &group->sets, set);
