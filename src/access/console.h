@@ -9,6 +9,6 @@
  * where clients give the ticket as password, a random one stands before it: "PASSWORD:PVEVNC:…".
  */
 char *console_ticket(const char *user, const char *path, int64_t port, GError **error);
-bool console_ticket_check(const char *ticket, const char *user, const char *path, int64_t port,
-                          GError **error);
+[[nodiscard]] bool console_ticket_check(const char *ticket, const char *user, const char *path,
+                                        int64_t port, GError **error);
 const char *console_ticket_bare(const char *ticket); /* behind the password, if there is one */

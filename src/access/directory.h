@@ -14,7 +14,8 @@
  *
  * Returns: false with Q_ERROR_UNAUTHENTICATED and the reason, for the log only
  */
-bool directory_check(const QSection *realm, const char *name, const char *password, GError **error);
+[[nodiscard]] bool directory_check(const QSection *realm, const char *name, const char *password,
+                                   GError **error);
 
 /**
  * directory_still_lets:

@@ -19,7 +19,7 @@ JsonObject *factors_challenge(JsonObject *cfg, const char *user);
  * that no other node takes the same code, or counts from the beginning. Without quorum this node
  * alone remembers it.
  */
-bool factors_check(const char *user, const char *response, GError **error);
+[[nodiscard]] bool factors_check(const char *user, const char *response, GError **error);
 
 /** factors_keep, factors_recall: what @user became by checks that could not be written; @state
  * NULL: forget it. It counts only while the file has @user as it was @before them: else somebody

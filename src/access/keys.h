@@ -9,7 +9,7 @@
 
 /** keys_sign, keys_verify: RSA PKCS#1 v1.5 with SHA-256; keys as PEM text, signature as base64. */
 char *keys_sign(const char *private_pem, const char *text, GError **error);
-bool keys_verify(const char *public_pem, const char *text, const char *signature);
+[[nodiscard]] bool keys_verify(const char *public_pem, const char *text, const char *signature);
 
 /** keys_ticket: (transfer full): a ticket of @kind for @data (nullable), bound to @aad (nullable)
  */
@@ -37,8 +37,8 @@ bool keys_are_readable(GError **error);
  * Returns: false with Q_ERROR_UNAUTHENTICATED "permission denied - invalid KIND ticket", or with
  *   Q_ERROR_INTERNAL if the key cannot be read
  */
-bool keys_ticket_check(const char *text, const char *kind, const char *aad, char **data,
-                       GError **error);
+[[nodiscard]] bool keys_ticket_check(const char *text, const char *kind, const char *aad,
+                                     char **data, GError **error);
 
 /** keys_have_signed: by the present key or the one before, whatever its age: lets nobody in. */
 bool keys_have_signed(const Ticket *ticket);

@@ -31,7 +31,8 @@ typedef struct {
  * Errors: Q_ERROR_UNAUTHENTICATED LOGIN_REFUSED, or LOGIN_OUTLIVED, which is not counted
  *   as a failure; Q_ERROR_BUSY with HTTP status 429: too many failures from there or for that name
  */
-bool login_check(const LoginRequest *request, char **user, char **half, GError **error);
+[[nodiscard]] bool login_check(const LoginRequest *request, char **user, char **half,
+                               GError **error);
 
 /** login_ticket: (transfer full): the ticket of @user, who has logged in with @password (nullable).
  *  If that is the user's own ticket, its session continues. @cfs: (nullable) */

@@ -26,4 +26,4 @@ JsonObject *openid_finish(const QSection *realm, const char *redirect, const cha
                           const char *code, GError **error);
 
 /** openid_verify: is @token signed by one of @keys (JWK, nullable)? */
-bool openid_verify(const OpenidToken *token, JsonArray *keys, GError **error);
+[[nodiscard]] bool openid_verify(const OpenidToken *token, JsonArray *keys, GError **error);

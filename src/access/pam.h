@@ -10,7 +10,8 @@
  *
  * Returns: false with Q_ERROR_UNAUTHENTICATED and PAM's reason, for the log only
  */
-bool pam_check(const char *name, const char *password, const char *client, GError **error);
+[[nodiscard]] bool pam_check(const char *name, const char *password, const char *client,
+                             GError **error);
 
 /**
  * pam_still_lets:

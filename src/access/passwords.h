@@ -5,7 +5,7 @@
  * and of this host's accounts. */
 
 /** passwords_check: Returns: false with Q_ERROR_UNAUTHENTICATED and the reason, for the log only */
-bool passwords_check(const char *name, const char *password, GError **error);
+[[nodiscard]] bool passwords_check(const char *name, const char *password, GError **error);
 
 int64_t passwords_changed_s(const char *name); /* when it was set; 0: not known */
 bool passwords_set(CfsClient *cfs, const char *name, const char *password, GError **error);

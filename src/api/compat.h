@@ -5,7 +5,7 @@
 
 /** api_compat_check_list: refuses a client's list of objects while this node has no quorum: it
  *  would lack those that the other nodes have created since. */
-bool api_compat_check_list(ApiCall *call, GError **error);
+[[nodiscard]] bool api_compat_check_list(ApiCall *call, GError **error);
 
 /** api_compat_adjust: gives the fields of @answer the form that they have in Proxmox VE. That may
  *  contradict the published schema, so it follows the check of the response. */

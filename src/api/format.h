@@ -8,4 +8,4 @@
 bool api_format_is_known(const char *format);
 
 /** api_format_check: @why (out) (transfer full): the reason if false */
-bool api_format_check(const char *format, const char *value, char **why);
+[[nodiscard]] bool api_format_check(const char *format, const char *value, char **why);

@@ -232,7 +232,7 @@ bool api_given(const ApiCall *call,
 const char *api_given_text(const ApiCall *call, const char *name);
 
 /** api_check_digest: whether @given (nullable) is the digest @actual. Errors: Q_ERROR_CONFLICT */
-bool api_check_digest(const char *given, const char *actual, GError **error);
+[[nodiscard]] bool api_check_digest(const char *given, const char *actual, GError **error);
 
 /** api_log: a line for the user: the task's log, or standard error of a command (standard output if
  *  its row talks); else dropped. */
@@ -249,15 +249,15 @@ void api_caution(ApiCall *call, const char *text);
 
 /** api_may: does the caller hold all of @privileges ("VM.Audit,VM.Migrate") on @path? For rows left
  *  out and for checks beyond .access. */
-bool api_may(ApiCall *call, const char *path, const char *privileges);
+[[nodiscard]] bool api_may(ApiCall *call, const char *path, const char *privileges);
 bool api_is_root(const ApiCall *call); /* root@pam itself, no token of it */
 
 /** api_has_root_rights: root@pam, or a token of it without privilege separation */
 bool api_has_root_rights(ApiCall *call);
 
 /** api_require: as api_may(). Errors: Q_ERROR_DENIED "Permission check failed (PATH, PRIVILEGE)" */
-bool api_require(ApiCall *call, const char *privilege, GError **error, const char *path_format, ...)
-    G_GNUC_PRINTF(4, 5);
+[[nodiscard]] bool api_require(ApiCall *call, const char *privilege, GError **error,
+                               const char *path_format, ...) G_GNUC_PRINTF(4, 5);
 bool api_denied(GError **error, const char *path, const char *privilege); /* that error; false */
 
 /** api_blame: sets @error to Q_ERROR_INVALID "Parameter verification failed." that blames parameter

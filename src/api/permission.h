@@ -21,4 +21,4 @@ typedef struct {
 
 /** api_access_check: Errors: Q_ERROR_DENIED "Permission check failed (PATH, PRIVILEGE)";
  *  Q_ERROR_UNAUTHENTICATED if it is nobody */
-bool api_access_check(const char *expression, const ApiAsker *asker, GError **error);
+[[nodiscard]] bool api_access_check(const char *expression, const ApiAsker *asker, GError **error);

@@ -8,6 +8,7 @@
 bool api_schema_describe(const QField *schema, size_t n, ApiParam *param);
 
 /** api_schema_check: ApiSplice.check for @schema */
-bool api_schema_check(const QField *schema, const char *name, const char *value, GError **error);
+[[nodiscard]] bool api_schema_check(const QField *schema, const char *name, const char *value,
+                                    GError **error);
 
 ApiColumn api_schema_column(const QField *field);

@@ -20,5 +20,5 @@ char **api_value_elements(const ApiParam *param, JsonNode *node, char **why);
 
 /** api_value_check: type, bounds, length, pattern, enumeration, format and the row's own check.
  *  @text may be replaced by its normal form (a boolean's "0" or "1"). */
-bool api_value_check(const ApiParam *param, const char *name, ApiOrigin origin, char **text,
-                     char **why);
+[[nodiscard]] bool api_value_check(const ApiParam *param, const char *name, ApiOrigin origin,
+                                   char **text, char **why);

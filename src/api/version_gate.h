@@ -12,4 +12,4 @@
 int api_version_needed(const ApiMethod *method, const ApiArgs *args, char **what);
 
 /** api_version_check: @error: as cluster_version_require() */
-bool api_version_check(ApiCall *call, const ApiArgs *args, GError **error);
+[[nodiscard]] bool api_version_check(ApiCall *call, const ApiArgs *args, GError **error);

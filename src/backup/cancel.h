@@ -16,7 +16,7 @@ BackupCancellation backup_cancellation(void);
 void backup_forget_vm_cancellation(void); /* before the next VM */
 
 /** backup_check_cancelled: Errors: Q_ERROR_BUSY with the cause */
-bool backup_check_cancelled(GError **error);
+[[nodiscard]] bool backup_check_cancelled(GError **error);
 
 /** backup_ha_needs: (nullable): "start", "stop" or "migrate" if HA is about to do that to the VM */
 const char *backup_ha_needs(CfsClient *cfs, uint32_t vmid);

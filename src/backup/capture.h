@@ -33,7 +33,7 @@ bool backup_capture_is_live(const BackupCapture *capture);     /* the VM was run
 
 /** backup_capture_check: Errors: Q_ERROR_CONFLICT: the VM was started or has stopped since;
  *  Q_ERROR_FULL: a scratch image is about to fill its file system */
-bool backup_capture_check(const BackupCapture *capture, GError **error);
+[[nodiscard]] bool backup_capture_check(const BackupCapture *capture, GError **error);
 
 /** backup_capture_connect: in the helper. @config: the text of the VM's configuration.
  *  @bitmap: (nullable): the disk's row names it */

@@ -22,7 +22,7 @@ bool config_archive_write(const char *path, GHashTable *files, JsonObject *manif
 bool config_archive_write_report(const char *path, GHashTable *files, GError **error) Q_MUST_CHECK;
 
 /** config_archive_check_target: fails early for a @path that those two would refuse */
-bool config_archive_check_target(const char *path, GError **error);
+[[nodiscard]] bool config_archive_check_target(const char *path, GError **error);
 
 bool config_archive_is_tar(const char *path);
 

@@ -12,12 +12,13 @@
 #define CONFIG_JOB_FAILED "cannot back up the configuration"
 
 /** config_job_check_directory: refuses one that a change of a storage could redirect. */
-bool config_job_check_directory(CfsClient *cfs, const char *directory, GError **error);
+[[nodiscard]] bool config_job_check_directory(CfsClient *cfs, const char *directory,
+                                              GError **error);
 
 /** config_job_check_mount: refuses a network mount that is not root's own, such as one that a
  *  removed storage has left, and one that is missing. @mounts, @fstab: paths of these tables */
-bool config_job_check_mount(const char *directory, const char *mounts, const char *fstab,
-                            GError **error);
+[[nodiscard]] bool config_job_check_mount(const char *directory, const char *mounts,
+                                          const char *fstab, GError **error);
 
 /** config_job_path: (transfer full): of the archive of the run at @run_s, in a checked directory */
 char *config_job_path(CfsClient *cfs, const QSection *job, int64_t run_s, GError **error);

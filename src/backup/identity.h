@@ -20,8 +20,8 @@ JsonObject *backup_identity(const GuestSection *section);
  *
  * Returns: false also if the archive is damaged, or nothing can be compared
  */
-bool backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identity,
-                               GError **unreadable);
+[[nodiscard]] bool backup_may_be_of_other_vm(StorageSet *set, const char *name,
+                                             JsonObject *identity, GError **unreadable);
 
 /** backup_newest_own: (nullable): the newest of @backups that is of the present VM @vmid
  *  @backups: (element-type StorageVolume): with that ID; it is sorted here */

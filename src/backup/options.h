@@ -29,10 +29,11 @@ extern const QPropertyRow backup_fleecing_rows[], backup_performance_rows[];
 const BackupOption *backup_option_find(const char *name); /* or NULL */
 
 /** backup_option_check: Errors: Q_ERROR_INVALID, without the option's name */
-bool backup_option_check(const BackupOption *option, const char *value, GError **error);
+[[nodiscard]] bool backup_option_check(const BackupOption *option, const char *value,
+                                       GError **error);
 
 /** backup_options_check: every known option of a job. Errors: Q_ERROR_INVALID "NAME: why" */
-bool backup_options_check(GHashTable *options, GError **error);
+[[nodiscard]] bool backup_options_check(GHashTable *options, GError **error);
 
 GHashTable *backup_options_new(void); /* (transfer full): owns its keys and values */
 void backup_options_set(GHashTable *options, const char *name, const char *value);

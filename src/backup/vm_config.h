@@ -21,7 +21,8 @@ GPtrArray *backup_volumes(const GuestSection *section);
 
 /** backup_check_drives: Errors: Q_ERROR_INVALID: the parser has skipped a drive's line of @text, so
  *  a backup would silently lack that disk */
-bool backup_check_drives(const char *text, const GuestSection *section, GError **error);
+[[nodiscard]] bool backup_check_drives(const char *text, const GuestSection *section,
+                                       GError **error);
 
 bool backup_key_is_drive(const char *name); /* also efidisk0 and tpmstate0 */
 char *backup_device_name(const char *key);  /* (transfer full): "drive-scsi0" */

@@ -39,7 +39,7 @@ const DatacenterOption *datacenter_option(const char *name); /* or NULL */
 const QPropertyRow *datacenter_properties(const char *name);
 
 /** datacenter_check: whether @value has the format of the option @name. */
-bool datacenter_check(const char *name, const char *value, GError **error);
+[[nodiscard]] bool datacenter_check(const char *name, const char *value, GError **error);
 
 /** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */
 char *datacenter_split_line(char *line);

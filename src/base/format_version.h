@@ -24,7 +24,8 @@ int format_version_of(const char *release);
  * @error: Q_ERROR_UNSUPPORTED with the steps to upgrade, if @node cannot run in that cluster
  *   beside this build
  */
-bool format_version_check_node(int cluster_version, const char *node, int format, GError **error);
+[[nodiscard]] bool format_version_check_node(int cluster_version, const char *node, int format,
+                                             GError **error);
 
 typedef struct {
     char *node;
@@ -51,11 +52,12 @@ char *cluster_version_holders(const ClusterVersion *cluster, int version);
 
 /** cluster_version_check: @what: for the message, e.g. "the option 'reboot_wait'".
  *  @error: Q_ERROR_UNSUPPORTED with those members, if the cluster is below @version */
-bool cluster_version_check(const ClusterVersion *cluster, int version, const char *what,
-                           GError **error);
+[[nodiscard]] bool cluster_version_check(const ClusterVersion *cluster, int version,
+                                         const char *what, GError **error);
 
 /** cluster_version_check_member: format_version_check_node(), unless @node is offline or unknown */
-bool cluster_version_check_member(const ClusterVersion *cluster, const char *node, GError **error);
+[[nodiscard]] bool cluster_version_check_member(const ClusterVersion *cluster, const char *node,
+                                                GError **error);
 
 /** cluster_version_refusals: (transfer full) (element-type utf8): the message of
  *  cluster_version_check_member() for each member that fails it */

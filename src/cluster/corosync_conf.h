@@ -97,11 +97,12 @@ int corosync_conf_sync_timeout_ms(const CorosyncConf *conf);
  *
  * Returns: false with Q_ERROR_INVALID and all complaints, "; " between them
  */
-bool corosync_conf_check(const CorosyncConf *conf, GPtrArray **warnings, GError **error);
+[[nodiscard]] bool corosync_conf_check(const CorosyncConf *conf, GPtrArray **warnings,
+                                       GError **error);
 
 /** corosync_conf_check_present: the same for the file that the cluster has, as the API tells it:
  *  status 500, each complaint blamed by a name of its own: error0, error1, …, warning0, … */
-bool corosync_conf_check_present(const CorosyncConf *conf, GError **error);
+[[nodiscard]] bool corosync_conf_check_present(const CorosyncConf *conf, GError **error);
 
 /**
  * corosync_conf_check_change:
@@ -113,13 +114,14 @@ bool corosync_conf_check_present(const CorosyncConf *conf, GError **error);
  * The rule for a write of corosync.conf in the tree: it parses, passes corosync_conf_check(), its
  * version is higher than the old one, the cluster keeps its name, node ids stay with their names.
  */
-bool corosync_conf_check_change(const char *old_text, const char *new_text, const char *own_name,
-                                CorosyncConf **fresh, GError **error);
+[[nodiscard]] bool corosync_conf_check_change(const char *old_text, const char *new_text,
+                                              const char *own_name, CorosyncConf **fresh,
+                                              GError **error);
 
 /** corosync_conf_check_missed: the same for a node that missed several changes. Other nodes may
  *  have left meanwhile, and their ids may have new names. */
-bool corosync_conf_check_missed(const char *old_text, const char *new_text, const char *own_name,
-                                GError **error);
+[[nodiscard]] bool corosync_conf_check_missed(const char *old_text, const char *new_text,
+                                              const char *own_name, GError **error);
 
 /** corosync_text_version: the config_version of a file; 0 if it is invalid */
 int64_t corosync_text_version(const char *text);

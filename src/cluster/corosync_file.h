@@ -22,4 +22,4 @@ bool corosync_file_has_committed_members(const char *text);
 
 /** corosync_file_check_not_replaced: Q_ERROR_DENIED, with the remedy, if this host has set
  *  Corosync's key aside because another host has taken its place */
-bool corosync_file_check_not_replaced(GError **error);
+[[nodiscard]] bool corosync_file_check_not_replaced(GError **error);

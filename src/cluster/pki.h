@@ -70,4 +70,4 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(PkiInfo, pki_info_free)
 PkiInfo *pki_info(const char *pem, GError **error);
 
 /** pki_check_pair: whether a TLS server can use @chain with @key. Errors: Q_ERROR_INVALID */
-bool pki_check_pair(const char *chain, const char *key, GError **error);
+[[nodiscard]] bool pki_check_pair(const char *chain, const char *key, GError **error);

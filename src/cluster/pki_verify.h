@@ -10,5 +10,5 @@
  * Returns: whether one of the authorities has issued @cert_pem for @node, and both are valid at
  *   @now_s
  */
-bool pki_verify_node(const char *cert_pem, const char *authorities_pem, const char *node,
-                     int64_t now_s);
+[[nodiscard]] bool pki_verify_node(const char *cert_pem, const char *authorities_pem,
+                                   const char *node, int64_t now_s);

@@ -6,12 +6,13 @@
  * VM that is over it already may still shrink. */
 
 /** fw_budget_check_nics: before VM @vmid gets more filtered NICs, @nics in all */
-bool fw_budget_check_nics(CfsClient *cfs, uint32_t vmid, guint nics, GError **error);
+[[nodiscard]] bool fw_budget_check_nics(CfsClient *cfs, uint32_t vmid, guint nics, GError **error);
 
 /**
  * fw_budget_check_file:
  * @inputs: with the changed file; for a VM's file also with its NICs. More is loaded as needed.
  * @before, @after: the changed file with its cluster.fw
  */
-bool fw_budget_check_file(FwInputs *inputs, CfsClient *cfs, const char *path, const FwScope *before,
-                          const FwScope *after, GError **error);
+[[nodiscard]] bool fw_budget_check_file(FwInputs *inputs, CfsClient *cfs, const char *path,
+                                        const FwScope *before, const FwScope *after,
+                                        GError **error);

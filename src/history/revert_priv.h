@@ -24,7 +24,7 @@ bool undo_refuse(const Undo *undo, const HistoryRefusal *refusal, const HistoryC
                  GError **error);
 
 /** undo_may_revoke: whether a secret that @version has removed or replaced is gone for good */
-bool undo_may_revoke(const HistoryVersion *version);
+[[nodiscard]] bool undo_may_revoke(const HistoryVersion *version);
 
 /** undo_keep_secrets: (transfer full): @text without revoked secrets, which are reported */
 char *undo_keep_secrets(const Undo *undo, const char *text, GError **error);

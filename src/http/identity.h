@@ -27,5 +27,5 @@ typedef struct {
  * Returns: false with Q_ERROR_UNAUTHENTICATED if the credentials are invalid, or with
  *   Q_ERROR_INTERNAL if they cannot be checked
  */
-bool http_verify(HttpVerifier *verifier, const HttpProof *proof, char **user, char **node,
-                 GError **error);
+[[nodiscard]] bool http_verify(HttpVerifier *verifier, const HttpProof *proof, char **user,
+                               char **node, GError **error);

@@ -6,7 +6,7 @@
 /* Writing an import into /etc/pve, and ending it one way or the other. */
 
 /** import_check_target: Errors: Q_ERROR_EXISTS if the cluster has VMs or an unconfirmed import */
-bool import_check_target(CfsClient *cfs, GError **error);
+[[nodiscard]] bool import_check_target(CfsClient *cfs, GError **error);
 
 /** import_report_replaced: names the files of this cluster that @source would replace. */
 bool import_report_replaced(CfsClient *cfs, const ImportSource *source, ImportReport *report,

@@ -5,4 +5,4 @@
 
 /** import_check_moved: refuses if the file of a VM names the old volume of such a disk.
  *  @force: that is only a warning */
-bool import_check_moved(Ops *ops, bool force, GError **error);
+[[nodiscard]] bool import_check_moved(Ops *ops, bool force, GError **error);

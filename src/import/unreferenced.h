@@ -8,4 +8,4 @@
 
 /** import_check_unreferenced: refuses if a VM owns a disk that its file does not name, or if a
  *  storage of its node cannot be listed. @force: that is only a warning */
-bool import_check_unreferenced(Ops *ops, bool force, GError **error);
+[[nodiscard]] bool import_check_unreferenced(Ops *ops, bool force, GError **error);

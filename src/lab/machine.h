@@ -2,7 +2,7 @@
 #include "lab/lab.h"
 
 /** lab_machine_check: can a lab work here? False with the first reason why not and the way out. */
-bool lab_machine_check(const Lab *lab, GError **error);
+[[nodiscard]] bool lab_machine_check(const Lab *lab, GError **error);
 
 /*
  * Hosts mount over folders that a machine without Quorate may not have. Those that we make are

@@ -10,7 +10,7 @@
 
 /** lab_storages_check: @names: comma separated, or NULL. Errors: one that the lab does not know, or
  *  whose programs are missing here: says what to install */
-bool lab_storages_check(const char *names, GError **error);
+[[nodiscard]] bool lab_storages_check(const char *names, GError **error);
 
 /** lab_storages_make: before the hosts boot: file systems on their disks; starts the servers. */
 bool lab_storages_make(const Lab *lab, const char *names, GError **error);

@@ -24,4 +24,4 @@ void doctor_host_publish(CfsClient *cfs, DoctorHostCache *cache);
 char *doctor_host_send_warning(CfsClient *cfs, const char *node, const char *storage);
 
 /** doctor_host_check_reboot: Errors: Q_ERROR_CONFLICT if this node would boot without its pools */
-bool doctor_host_check_reboot(CfsClient *cfs, GError **error);
+[[nodiscard]] bool doctor_host_check_reboot(CfsClient *cfs, GError **error);

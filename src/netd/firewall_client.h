@@ -49,5 +49,6 @@ char *netd_firewall_probe_obstacle(uint32_t vmid, const char *host, uint16_t por
 
 /** netd_firewall_may_be_on: by the files alone, for when quorate-netd cannot be asked. It errs on
  *  the side of true. */
-bool netd_firewall_may_be_on(CfsClient *cfs);
-bool netd_firewall_text_may_enable(const char *text); /* likewise, by one text of cluster.fw */
+[[nodiscard]] bool netd_firewall_may_be_on(CfsClient *cfs);
+[[nodiscard]] bool
+netd_firewall_text_may_enable(const char *text); /* likewise, by one text of cluster.fw */

@@ -9,7 +9,8 @@ SdnName netdev_name_resolve(const SdnConfig *running, const char *name);
 
 /** netdev_name_check_attach: likewise for sdn_name_check_attach().
  *  @running: %NULL if it is unreadable; the vnets that exist then stay usable */
-bool netdev_name_check_attach(const SdnConfig *running, const char *name, GError **error);
+[[nodiscard]] bool netdev_name_check_attach(const SdnConfig *running, const char *name,
+                                            GError **error);
 
 /** netdev_is_vnet: by the device alone, without a configuration */
 bool netdev_is_vnet(const NetdevLink *link);

@@ -42,7 +42,8 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Ops, ops_clear)
 /** ops_cfs: (transfer none): connects on first use. Errors: Q_ERROR_UNREACHABLE */
 CfsClient *ops_cfs(Ops *ops, GError **error);
 
-bool ops_check_quorum(Ops *ops, GError **error); /* Errors: Q_ERROR_NO_QUORUM, with the reason */
+[[nodiscard]] bool
+ops_check_quorum(Ops *ops, GError **error); /* Errors: Q_ERROR_NO_QUORUM, with the reason */
 
 typedef struct {
     int poll_ms;

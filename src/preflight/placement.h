@@ -29,4 +29,4 @@ void predict_moves(const Prediction *prediction, const HaWorld *world, const HaQ
 void predict_overcommit(const Prediction *prediction, HaTrial *before, HaTrial *after);
 
 /** prediction_check_quorate: without quorum, adds that the consequences are unknown. */
-bool prediction_check_quorate(const Prediction *prediction);
+[[nodiscard]] bool prediction_check_quorate(const Prediction *prediction);

@@ -14,7 +14,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(SdnLookup, sdn_lookup_free)
 const SdnItem *sdn_lookup_vnet(SdnLookup *lookup, const char *bridge);
 
 /** sdn_lookup_check_name: Errors: no NIC may be attached to @bridge on this node */
-bool sdn_lookup_check_name(SdnLookup *lookup, const char *bridge, GError **error);
+[[nodiscard]] bool sdn_lookup_check_name(SdnLookup *lookup, const char *bridge, GError **error);
 
 /**
  * sdn_lookup_check:
@@ -23,4 +23,5 @@ bool sdn_lookup_check_name(SdnLookup *lookup, const char *bridge, GError **error
  *
  * Errors: the zone is not on this node, or the vnet has the status `error`
  */
-bool sdn_lookup_check(SdnLookup *lookup, const SdnItem *vnet, bool wait, GError **error);
+[[nodiscard]] bool sdn_lookup_check(SdnLookup *lookup, const SdnItem *vnet, bool wait,
+                                    GError **error);

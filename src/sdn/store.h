@@ -63,7 +63,7 @@ const char *sdn_lock_token(const SdnStore *store); /* NULL: it is not held */
 
 /** sdn_lock_check: passes if the lock is free and there is no @token, or if @token is the lock's.
  *  Errors: Q_ERROR_BUSY, with who took the lock and when */
-bool sdn_lock_check(const SdnStore *store, const char *token, GError **error);
+[[nodiscard]] bool sdn_lock_check(const SdnStore *store, const char *token, GError **error);
 
 void sdn_lock_take(CfsTxn *txn, const char *token, const char *user);
 void sdn_lock_release(const SdnStore *store, CfsTxn *txn); /* fine if it is not held */

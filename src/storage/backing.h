@@ -5,4 +5,5 @@
  *  one of its backing files, names by an absolute path, and whether its VM may open them.
  *  What cannot be read passes.
  *  @section: of a storage that is mounted */
-bool storage_check_backing_files(const QSection *section, const char *path, GError **error);
+[[nodiscard]] bool storage_check_backing_files(const QSection *section, const char *path,
+                                               GError **error);

@@ -19,5 +19,5 @@ uint32_t storage_confined_user(const char *path);
  *
  * Errors: Q_ERROR_DENIED
  */
-bool storage_confined_may_open(uint32_t vmid, const char *image, const char *target, bool writes,
-                               GError **error);
+[[nodiscard]] bool storage_confined_may_open(uint32_t vmid, const char *image, const char *target,
+                                             bool writes, GError **error);

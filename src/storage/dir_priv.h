@@ -15,7 +15,7 @@ bool dir_make_folder(Files *files, const char *path, GError **error);
  *  "vm-100-disk-0.raw" */
 char *dir_free_name(Files *files, const char *folder, uint32_t vmid, const char *format,
                     GError **error);
-bool dir_check_wanted(const char *wanted, const char *format, GError **error);
+[[nodiscard]] bool dir_check_wanted(const char *wanted, const char *format, GError **error);
 
 bool dir_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
               GError **error);

@@ -19,10 +19,10 @@ bool disk_overlaps(const Disk *disk, const char *path);
 
 /** disk_check_idle: Errors: Q_ERROR_BUSY if the disk or a partition is mounted, swap, a member of
  * an active pool, array or device-mapper device, or open in a process. */
-bool disk_check_idle(const Disk *disk, GError **error);
+[[nodiscard]] bool disk_check_idle(const Disk *disk, GError **error);
 
 /** disk_check_empty: Errors: Q_ERROR_BUSY if it has a partition or a known signature. */
-bool disk_check_empty(const Disk *disk, GError **error);
+[[nodiscard]] bool disk_check_empty(const Disk *disk, GError **error);
 
 /** disk_read_tag: (transfer full) (nullable): a tag of blkid(8), read from the device itself */
 char *disk_read_tag(const char *path, const char *tag);

@@ -16,5 +16,5 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageDurability, storage_durability_free)
  *
  * Errors: the storage is unknown, or does not respond
  */
-bool storage_durability_check(StorageDurability *durability, const char *volid, char **reason,
-                              GError **error);
+[[nodiscard]] bool storage_durability_check(StorageDurability *durability, const char *volid,
+                                            char **reason, GError **error);

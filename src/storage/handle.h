@@ -69,8 +69,8 @@ bool storage_handle_fill(StorageSet *set, const char *volid, const char *source,
 
 /** storage_check_beneath: whether storage_handle_open() accepts @path, a file on the storage of
  *  @volid, or it does not exist. @path: (nullable): NULL for the volume itself */
-bool storage_check_beneath(StorageSet *set, const char *volid, const char *path, const char *format,
-                           GError **error);
+[[nodiscard]] bool storage_check_beneath(StorageSet *set, const char *volid, const char *path,
+                                         const char *format, GError **error);
 
 /** storage_read_volume: as q_file_read(), for a small volume such as a snippet */
 char *storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t *length,

@@ -12,11 +12,12 @@ JsonObject *storage_states_parse(const char *text, int64_t now_s);
 
 /** storage_state_check: Errors: Q_ERROR_IO "storage 'nas' on node 'node1' is lost since 10:14:03:
  *  connect 10.0.0.9:2049: timed out" if it is known to be lost. @states may be NULL. */
-bool storage_state_check(JsonObject *states, const char *node, const char *id, GError **error);
+[[nodiscard]] bool storage_state_check(JsonObject *states, const char *node, const char *id,
+                                       GError **error);
 
 /** storage_state_check_readable: the same, but a read-only storage passes. */
-bool storage_state_check_readable(JsonObject *states, const char *node, const char *id,
-                                  GError **error);
+[[nodiscard]] bool storage_state_check_readable(JsonObject *states, const char *node,
+                                                const char *id, GError **error);
 
 /** storage_states_lost: Returns: (transfer full): ids of those that are lost, sorted, blanks
  * between, STORAGE_GONE_MARK after those that were lost for 30 s when they were last told; "" if

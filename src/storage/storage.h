@@ -102,7 +102,7 @@ char *storage_path(StorageSet *set, const char *volid, char **format, uint32_t *
                    char **content, GError **error);
 
 /** storage_check_makes_images: whether storage_alloc() can make images on @id, on any node. */
-bool storage_check_makes_images(StorageSet *set, const char *id, GError **error);
+[[nodiscard]] bool storage_check_makes_images(StorageSet *set, const char *id, GError **error);
 
 /**
  * storage_alloc:

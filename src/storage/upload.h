@@ -25,7 +25,8 @@ bool storage_upload_is_there(StorageSet *set, const StorageUpload *upload);
 bool storage_upload_size(StorageSet *set, const char *volid, uint64_t *size_bytes, GError **error);
 
 /** storage_upload_check_sum: of the file at @path; true if none is asked for */
-bool storage_upload_check_sum(const StorageUpload *upload, const char *path, GError **error);
+[[nodiscard]] bool storage_upload_check_sum(const StorageUpload *upload, const char *path,
+                                            GError **error);
 
 /** storage_upload_begin: Returns: (transfer full): a path that does not exist yet, on the storage's
  *  own file system if that is mounted and trusted. Errors: what can be refused before a byte has

@@ -40,7 +40,8 @@ char *storage_snapshot_open(StorageSet *set, const char *volid, const char *name
 void storage_snapshot_close(StorageSet *set, const char *volid, const char *name);
 /** storage_check_rollback: whether storage_rollback() can do it. Errors: Q_ERROR_NOT_FOUND;
  *  Q_ERROR_CONFLICT where younger snapshots stand in the way; they are named. */
-bool storage_check_rollback(StorageSet *set, const char *volid, const char *name, GError **error);
+[[nodiscard]] bool storage_check_rollback(StorageSet *set, const char *volid, const char *name,
+                                          GError **error);
 bool storage_rollback(StorageSet *set, const char *volid, const char *name, GError **error);
 /** storage_restore: as storage_rollback(), but all later snapshots stay. On ZFS it then takes as
  *  long as writing the changes back. */
@@ -48,8 +49,8 @@ bool storage_restore(StorageSet *set, const char *volid, const char *name, GErro
 
 /** storage_check_growth: Errors: Q_ERROR_FULL: it could never be filled. Disks do not shrink again,
  *  so that a slip of the finger stays. */
-bool storage_check_growth(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t from_bytes,
-                          uint64_t to_bytes, GError **error);
+[[nodiscard]] bool storage_check_growth(StorageSet *set, CfsClient *cfs, const char *volid,
+                                        uint64_t from_bytes, uint64_t to_bytes, GError **error);
 
 /** storage_resize: grows only, and the new part reads as zero; on thick LVM that can take hours. A
  *  running QEMU is told by the caller afterwards (block_resize). */
@@ -74,7 +75,7 @@ char *storage_clone(StorageSet *set, CfsClient *cfs, const char *volid, const ch
 
 /** storage_check_unused: before a guest is removed. Errors: Q_ERROR_BUSY: linked clones stand on
  * the volume; others: nobody can tell now, and storage_free() will not remove it either. */
-bool storage_check_unused(StorageSet *set, const char *volid, GError **error);
+[[nodiscard]] bool storage_check_unused(StorageSet *set, const char *volid, GError **error);
 
 /** storage_rename: gives the volume to guest @vmid. @name NULL: the lowest free one.
  *  Returns: (transfer full): the new volume id */

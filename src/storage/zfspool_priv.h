@@ -39,7 +39,7 @@ void zfs_reserve_space(const QSection *section, const char *volume); /* unless i
 char *zfs_mount_point(const QSection *section);
 /** zfs_list_snapshots: appends StorageSnapshot, without those that await a deferred destroy. */
 bool zfs_list_snapshots(const char *what, GPtrArray *found, GError **error);
-bool zfs_check_arrived(const char *dataset, const char *snapshot, GError **error);
+[[nodiscard]] bool zfs_check_arrived(const char *dataset, const char *snapshot, GError **error);
 bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
 /** zfs_check_send: before every `zfs send`. Errors: as storage_check_send() */

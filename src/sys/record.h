@@ -58,10 +58,10 @@ bool q_record_write_text(QRecordKind kind, const char *path, const char *text,
 bool q_record_remove(QRecordKind kind, const char *path, GError **error) Q_MUST_CHECK;
 
 /** q_record_check_not_newer: before an action that depends on the record, or makes it outdated. */
-bool q_record_check_not_newer(QRecordKind kind, const char *path, GError **error);
+[[nodiscard]] bool q_record_check_not_newer(QRecordKind kind, const char *path, GError **error);
 
 /** q_record_check_format: for other stored data. Fails if this release cannot read @format. */
-bool q_record_check_format(const char *path, int64_t format, GError **error);
+[[nodiscard]] bool q_record_check_format(const char *path, int64_t format, GError **error);
 
 typedef void (*QRecordFault)(const char *path, QRecordResult result, const char *remedy,
                              gpointer data);

@@ -17,17 +17,19 @@ uint64_t q_space_reserve_bytes(uint64_t total_bytes);
  * @rest_bytes: the most that may follow; 0: unknown
  * @error: Q_ERROR_FULL, with the amount that is missing
  */
-bool q_space_check(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error);
+[[nodiscard]] bool q_space_check(const char *path, uint64_t bytes, uint64_t rest_bytes,
+                                 GError **error);
 
 /** q_space_check_is_slow: whether q_space_check() runs commands for @path */
-bool q_space_check_is_slow(const char *path);
+[[nodiscard]] bool q_space_check_is_slow(const char *path);
 
 /** q_space_check_fd: likewise; only a regular file is limited */
-bool q_space_check_fd(int fd, uint64_t bytes, uint64_t rest_bytes, GError **error);
+[[nodiscard]] bool q_space_check_fd(int fd, uint64_t bytes, uint64_t rest_bytes, GError **error);
 
 /** q_space_check_counted: likewise, for a file system that only the caller can query */
-bool q_space_check_counted(const char *name, uint64_t total_bytes, uint64_t free_bytes,
-                           uint64_t bytes, uint64_t rest_bytes, GError **error);
+[[nodiscard]] bool q_space_check_counted(const char *name, uint64_t total_bytes,
+                                         uint64_t free_bytes, uint64_t bytes, uint64_t rest_bytes,
+                                         GError **error);
 
 /** q_space_is_due: for a loop of small writes, since each check may be a request to a file server.
  *  @unchecked_bytes: (inout): 0 at first. Returns: check before writing @bytes */

@@ -12,7 +12,7 @@ void q_system_disk_set_state(QDiskState state); /* when it changes */
 
 /** q_system_disk_check: for a log. Fails with Q_ERROR_IO if @path is one of our records or logs and
  *  the disk fails or hangs. A write would block in the kernel, where no signal interrupts it. */
-bool q_system_disk_check(const char *path, GError **error);
+[[nodiscard]] bool q_system_disk_check(const char *path, GError **error);
 
 /** q_system_disk_wait: likewise, for a record. A disk that hangs may only be overloaded, so this
  *  waits for it until 15 s after the hang was noticed. */

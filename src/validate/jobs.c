@@ -123,7 +123,7 @@ check_backup_job(Validation *check, const QSection *job)
         q_set_error(&error, Q_ERROR_INVALID, "that date does not exist");
     }
     report_error(check, job, "schedule", NULL, &error);
-    backup_selection_check(options, &error);
+    (void)backup_selection_check(options, &error);
     report_error(check, job, NULL, NULL, &error);
     validate_reference_list(check, job, "storage", "storage");
     validate_reference_list(check, job, "sync-to", "storage");

@@ -33,8 +33,8 @@ run_corosync_conf(const char *text, size_t length)
     g_assert_no_error(error);
     g_autofree char *second = corosync_conf_text(again);
     g_assert_cmpstr(first, ==, second);
-    corosync_conf_check(conf, NULL, NULL);
-    corosync_conf_check_change(first, text, "node1", NULL, NULL);
+    (void)corosync_conf_check(conf, NULL, NULL);
+    (void)corosync_conf_check_change(first, text, "node1", NULL, NULL);
     g_assert_cmpint(corosync_conf_token_ms(conf), >, 0);
     g_assert_cmpint(corosync_conf_sync_timeout_ms(conf), >=, 0);
 }

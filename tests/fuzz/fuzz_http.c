@@ -118,7 +118,7 @@ run_factors(const char *text, size_t length)
         g_autoptr(JsonObject) challenge = tfa_challenge(user);
         g_autoptr(JsonArray) rows = tfa_rows(user);
         g_assert(!tfa_check(user, "recovery:0000", 1111111111, NULL));
-        tfa_check(user, "123456", 1111111111, NULL);
+        (void)tfa_check(user, "123456", 1111111111, NULL);
     }
 }
 

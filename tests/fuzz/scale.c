@@ -110,7 +110,7 @@ corosync(const char *text)
     g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
 
     g_assert_nonnull(conf);
-    corosync_conf_check(conf, NULL, NULL);
+    (void)corosync_conf_check(conf, NULL, NULL);
     g_free(corosync_conf_text(conf));
 }
 

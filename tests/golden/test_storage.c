@@ -80,7 +80,7 @@ say(GString *out, const char *step, const char *result, GError *error)
 #define STEP(name, call)                                                                           \
     do {                                                                                           \
         g_autoptr(GError) error = NULL;                                                            \
-        call;                                                                                      \
+        (void)(call);                                                                              \
         say(out, name, NULL, error);                                                               \
     } while (0)
 #define STEP_TEXT(name, call)                                                                      \

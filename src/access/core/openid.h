@@ -26,7 +26,8 @@ typedef struct {
 } OpenidExpected;
 
 /** openid_claims_check: made by @issuer, for us, for this login, and still good? */
-bool openid_claims_check(JsonObject *claims, const OpenidExpected *expected, GError **error);
+[[nodiscard]] bool openid_claims_check(JsonObject *claims, const OpenidExpected *expected,
+                                       GError **error);
 
 /** openid_scopes: (transfer full): the request's "scope" for @list, which commas, semicolons or
  *  spaces separate */

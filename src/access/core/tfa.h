@@ -32,10 +32,10 @@ JsonObject *tfa_challenge(JsonObject *user);
  *
  * Returns: false with Q_ERROR_UNAUTHENTICATED and the reason, for the log only
  */
-bool tfa_check(JsonObject *user, const char *response, int64_t now_s, GError **error);
+[[nodiscard]] bool tfa_check(JsonObject *user, const char *response, int64_t now_s, GError **error);
 
 /** tfa_check_other: the same of an answer that was judged elsewhere: a key's. */
-bool tfa_check_other(JsonObject *user, bool good, int64_t now_s, GError **error);
+[[nodiscard]] bool tfa_check_other(JsonObject *user, bool good, int64_t now_s, GError **error);
 
 /** tfa_locked: what is refused after too many wrong answers: "all", "totp"; NULL: nothing */
 const char *tfa_locked(JsonObject *user, int64_t now_s);

@@ -88,7 +88,7 @@ bool access_is_own(const char *subject, const char *user);
 
 /** access_check_tokens: Errors: Q_ERROR_FULL: the lines of @user's tokens take more room than
  *  ACCESS_TOKENS_SIZE */
-bool access_check_tokens(const UserCfg *cfg, const char *user, GError **error);
+[[nodiscard]] bool access_check_tokens(const UserCfg *cfg, const char *user, GError **error);
 
 /** access_path_normalize: (transfer full): @path with one slash before each part, none at the end
  */
@@ -104,7 +104,8 @@ char *access_path(const char *path);
  *
  * Returns: false with Q_ERROR_UNAUTHENTICATED if it does not exist, is disabled or has expired
  */
-bool access_check_user(const UserCfg *cfg, const char *subject, int64_t now_s, GError **error);
+[[nodiscard]] bool access_check_user(const UserCfg *cfg, const char *subject, int64_t now_s,
+                                     GError **error);
 
 /**
  * access_roles_on:
@@ -129,8 +130,8 @@ bool access_holds(const UserCfg *cfg, const char *subject, const char *path,
  * Returns: whether @subject holds as much himself as @role gives, so that he may give it to others,
  * or take it. Never a role that gives nothing: that would shut others out.
  */
-bool access_may_hand_on(const UserCfg *cfg, const char *subject, const char *path, const char *role,
-                        bool propagate);
+[[nodiscard]] bool access_may_hand_on(const UserCfg *cfg, const char *subject, const char *path,
+                                      const char *role, bool propagate);
 
 /** access_role: (transfer full) (nullable): the privileges of a role, of the file or always there.
  */

@@ -24,9 +24,9 @@ JsonObject *access_capabilities(const UserCfg *cfg, const char *user);
 GPtrArray *access_paths(const UserCfg *cfg);
 
 /** access_may_touch: what lets root@pam in is root@pam's alone. Errors: Q_ERROR_DENIED */
-bool access_may_touch(ApiCall *call, const char *userid, GError **error);
+[[nodiscard]] bool access_may_touch(ApiCall *call, const char *userid, GError **error);
 
-bool access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid);
+[[nodiscard]] bool access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid);
 
 /** access_forget_subject: takes all permissions of a user, a token or "@GROUP" away. */
 void access_forget_subject(UserCfg *cfg, const char *subject);

@@ -19,10 +19,10 @@ extern const ApiSplice api_backup_options;
     }
 
 /** api_backup_check_options: the privileges that single options need. */
-bool api_backup_check_options(ApiCall *call, GHashTable *given, GError **error);
+[[nodiscard]] bool api_backup_check_options(ApiCall *call, GHashTable *given, GError **error);
 
 /** api_backup_check_archive: whether the caller may read @archive, a volume ID or a path. */
-bool api_backup_check_archive(ApiCall *call, const char *archive, GError **error);
+[[nodiscard]] bool api_backup_check_archive(ApiCall *call, const char *archive, GError **error);
 
 /** api_backup_drop_empty: an empty option is one that was not given. */
 void api_backup_drop_empty(GHashTable *given);
@@ -31,7 +31,7 @@ void api_backup_drop_empty(GHashTable *given);
 void api_backup_put_option(JsonObject *row, const char *name, const char *value);
 
 /** api_backup_check_pool: whether @pool (nullable) exists. */
-bool api_backup_check_pool(ApiCall *call, const char *pool, GError **error);
+[[nodiscard]] bool api_backup_check_pool(ApiCall *call, const char *pool, GError **error);
 
 /** api_backup_find_job: Q_ERROR_NOT_FOUND if jobs.cfg has no such job. */
 QSection *api_backup_find_job(const QSectionConfig *config, const char *id, GError **error);

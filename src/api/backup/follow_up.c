@@ -82,7 +82,7 @@ run_task(FollowUp *follow_up, const char *what, const char *path, JsonObject *pa
     QWait wait = q_wait_begin(Q_WAIT_FOREVER, CHILD_TASK_POLL_MS);
 
     if (is_cancelled()) {
-        backup_check_cancelled(&child.error);
+        (void)backup_check_cancelled(&child.error);
     } else {
         backup_info(follow_up->log, "starting the %s", what);
         child_task_start(&child, api_site_post, full, parameters);

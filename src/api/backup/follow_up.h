@@ -6,9 +6,10 @@
  * in the user's name after a VM's backup. */
 
 /** api_follow_up_check: the storages. @storage: (nullable): of the backup */
-bool api_follow_up_check(ApiCall *call, GHashTable *given, const char *storage, GError **error);
-bool api_follow_up_check_privileges(ApiCall *call, GHashTable *given, const char *storage,
-                                    GError **error);
+[[nodiscard]] bool api_follow_up_check(ApiCall *call, GHashTable *given, const char *storage,
+                                       GError **error);
+[[nodiscard]] bool api_follow_up_check_privileges(ApiCall *call, GHashTable *given,
+                                                  const char *storage, GError **error);
 
 /** api_follow_up_run: BackupTask.follow_up, with an ApiCall as its data */
 bool api_follow_up_run(gpointer call, const BackupRequest *request, const BackupResult *result,

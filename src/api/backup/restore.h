@@ -17,7 +17,7 @@ typedef struct {
     int64_t bwlimit, rehearse_timeout
 
 /** api_restore_check_none: refuses the options of a restore in a request without an archive. */
-bool api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error);
+[[nodiscard]] bool api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error);
 
 /** api_restore_prepare: refuses early what can be refused. The task checks everything again. */
 bool api_restore_prepare(ApiCall *call, const ApiRestore *request, GError **error);

@@ -9,7 +9,7 @@
               .doc = "Address of this node on the link, and the link's priority (the higher "      \
                      "wins): ADDRESS[,priority=0..255].",                                          \
               .doc_type = "[address=]ADDRESS[,priority=N]", .check = cluster_check_link)
-bool cluster_check_link(const char *name, const char *value, GError **error);
+[[nodiscard]] bool cluster_check_link(const char *name, const char *value, GError **error);
 
 /* clang-format off */
 #define CLUSTER_DRY_RUN_PARAM(TYPE) \

@@ -89,7 +89,7 @@ add_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(CorosyncConf) fresh = cluster_admit(api_ops(call), &args, error);
     if (fresh == NULL)
         return NULL;
-    corosync_conf_check(fresh, &warnings, NULL);
+    (void)corosync_conf_check(fresh, &warnings, NULL);
     JsonNode *answer = add_answer(fresh, warnings, args.dry_run, error);
     if (answer != NULL && !args.replace) {
         PreflightRequest request = { PREFLIGHT_ADD_NODE, .node = args.node, .votes = args.votes };

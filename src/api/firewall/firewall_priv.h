@@ -120,14 +120,16 @@ bool firewall_load_all(FirewallFile *file, GError **error);
  *  to know which version of cluster.fw is in force */
 bool firewall_load_one(FwInputs *inputs, CfsClient *cfs, const char *path, GError **error);
 
-bool firewall_may_use_vnet(ApiCall *call, const char *vnet, bool to_change, GError **error);
+[[nodiscard]] bool firewall_may_use_vnet(ApiCall *call, const char *vnet, bool to_change,
+                                         GError **error);
 
 /** firewall_nodes: Returns: (transfer full): node -> its row of `.members`; this node if alone */
 JsonObject *firewall_nodes(CfsClient *cfs, GError **error);
 
 char *firewall_digest(const FwFile *file, const FwSection *section); /* of its lines */
-bool firewall_check_digest(const FirewallFile *file, const char *digest, GError **error);
-bool firewall_check_comment(const char *name, const char *value, GError **error);
+[[nodiscard]] bool firewall_check_digest(const FirewallFile *file, const char *digest,
+                                         GError **error);
+[[nodiscard]] bool firewall_check_comment(const char *name, const char *value, GError **error);
 
 /** firewall_row: Returns: (transfer full): `comment`, `digest` and `errors` of @item */
 JsonObject *firewall_row(const FirewallFile *file, const FwItem *item, const char *digest);
@@ -144,7 +146,7 @@ typedef struct FirewallLockout FirewallLockout;
 /** firewall_lockout_new: judges them by `file->inputs`, to which it adds the nodes' files */
 FirewallLockout *firewall_lockout_new(FirewallFile *file, GError **error);
 /** firewall_lockout_check: after `file->inputs` has been changed */
-bool firewall_lockout_check(FirewallLockout *lockout, GError **error);
+[[nodiscard]] bool firewall_lockout_check(FirewallLockout *lockout, GError **error);
 void firewall_lockout_free(FirewallLockout *lockout);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(FirewallLockout, firewall_lockout_free)
 

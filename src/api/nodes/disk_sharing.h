@@ -11,9 +11,10 @@
  *
  * Errors: Q_ERROR_BUSY: another node uses @disk, or may do so and cannot be asked
  */
-bool disk_sharing_check(ApiCall *call, const Disk *disk, bool force, GError **error);
+[[nodiscard]] bool disk_sharing_check(ApiCall *call, const Disk *disk, bool force, GError **error);
 
 /** disk_sharing_check_group: the same for the physical volumes of the volume group @name. */
-bool disk_sharing_check_group(ApiCall *call, const char *name, bool force, GError **error);
+[[nodiscard]] bool disk_sharing_check_group(ApiCall *call, const char *name, bool force,
+                                            GError **error);
 
 extern const ApiMethod api_nodes_disk_usage;

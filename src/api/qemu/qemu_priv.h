@@ -25,8 +25,8 @@ bool qemu_blame(ApiCall *call, GError **error, const char *key, const char *why)
 bool qemu_vnc_password(uint32_t vmid, const char *password, GError **error);
 
 /** qemu_check_value: what can be told of a drive before anything is made: storage, image, size. */
-bool qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *value,
-                      GError **error);
+[[nodiscard]] bool qemu_check_value(ApiCall *call, StorageSet *set, const char *key,
+                                    const char *value, GError **error);
 
 /** qemu_report_no_effect: reports the options of @section that have no effect, if they are in
  *  @changed or had one until now. @before: (nullable): guest_no_effect() before the change */
@@ -34,27 +34,29 @@ void qemu_report_no_effect(ApiCall *call, const GPtrArray *before, const GuestSe
                            GHashTable *changed);
 
 /** qemu_check_storage: is there such a storage (nullable)? Else blames parameter "storage". */
-bool qemu_check_storage(ApiCall *call, const char *storage, GError **error);
+[[nodiscard]] bool qemu_check_storage(ApiCall *call, const char *storage, GError **error);
 
 /** qemu_check_skiplock: Errors: DENIED "Only root may use this option." */
-bool qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error);
+[[nodiscard]] bool qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error);
 
 /** qemu_check_key: may the caller set or delete @key of guest @vmid? @value NULL: delete.
  *  @pool (nullable): that the guest is being made in: rights on it are rights on the guest
  *  @present (nullable): what is there now */
-bool qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
-                    const char *value, const char *present, GError **error);
+[[nodiscard]] bool qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
+                                  const char *value, const char *present, GError **error);
 
 /** qemu_check_snapshot_confinement: a rollback or clone keeps the present option `confine`. Can the
  * VM start with the args of @snapshot? */
-bool qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot, GError **error);
+[[nodiscard]] bool qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot,
+                                                   GError **error);
 
 /** qemu_check_network: may the caller use the bridge that @value (nullable) of a `netN` names? */
-bool qemu_check_network(ApiCall *call, const char *value, GError **error);
+[[nodiscard]] bool qemu_check_network(ApiCall *call, const char *value, GError **error);
 
 /** qemu_check_mapping: may the caller use the mapping, if any, that @value (nullable) of @key
  *  names? */
-bool qemu_check_mapping(ApiCall *call, const char *key, const char *value, GError **error);
+[[nodiscard]] bool qemu_check_mapping(ApiCall *call, const char *key, const char *value,
+                                      GError **error);
 
 /** qemu_uses_host_device: whether @value of @key gives a guest a device of the host itself: that is
  *  root's to give; what is made of software, or mapped by an administrator, is not. */
@@ -69,24 +71,26 @@ GPtrArray *qemu_named_volumes(const char *key, const char *value);
 uint32_t qemu_volume_owner(const char *volume);
 
 /** qemu_check_pool: may the caller put guests into @pool (nullable)? */
-bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
+[[nodiscard]] bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
 
 /** qemu_check_drive: the privilege on the VM for the kind of drive that @value (nullable) is */
-bool qemu_check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
-                      const char *value, GError **error);
+[[nodiscard]] bool qemu_check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
+                                    const char *value, GError **error);
 
 /** qemu_check_space: Datastore.AllocateSpace on a storage. @id: of the storage or of one of its
  *  volumes; a path of the host needs root. */
-bool qemu_check_space(ApiCall *call, const char *id, GError **error);
+[[nodiscard]] bool qemu_check_space(ApiCall *call, const char *id, GError **error);
 
 /** qemu_check_state_space: the same on the storage that the VM's memory would be saved to.
  *  @storage: (nullable): the one that the request names */
-bool qemu_check_state_space(ApiCall *call, uint32_t vmid, const char *storage, GError **error);
+[[nodiscard]] bool qemu_check_state_space(ApiCall *call, uint32_t vmid, const char *storage,
+                                          GError **error);
 
 /** qemu_take_cdrom: the old option `cdrom` as the key that it means, `ide2`; and "none" alone as an
  * empty CD drive */
 void qemu_take_cdrom(GHashTable *keys, const char *cdrom);
-bool qemu_check_cdrom(const char *name, const char *value, GError **error); /* as ide2 is checked */
+[[nodiscard]] bool qemu_check_cdrom(const char *name, const char *value,
+                                    GError **error); /* as ide2 is checked */
 #define QEMU_PARAM_CDROM(Type)                                                                     \
     API_PARAM(Type, cdrom, API_STRING, .optional = true, .check = qemu_check_cdrom,                \
               .doc = "Alias of ide2.")
@@ -108,7 +112,7 @@ bool qemu_update_cloudinit(ApiCall *call, uint32_t vmid, GError **error);
 bool qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error);
 
 /** qemu_check_exists: an early, clear refusal. */
-bool qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error);
+[[nodiscard]] bool qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error);
 
 /** qemu_value_json: (transfer full): @value in the JSON type of option @name; secrets masked. */
 JsonNode *qemu_value_json(const char *name, const char *value);
@@ -117,7 +121,8 @@ JsonNode *qemu_value_json(const char *name, const char *value);
 JsonObject *qemu_config_json(const GuestSection *section);
 
 /** qemu_check_target: is there such a node, and does it answer, if @is_online? Blames `target`. */
-bool qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **error);
+[[nodiscard]] bool qemu_check_target(ApiCall *call, const char *target, bool is_online,
+                                     GError **error);
 
 /** qemu_migration_limit: @asked: KiB/s, -1: nothing. Returns: what holds, as api_bandwidth() */
 int64_t qemu_migration_limit(ApiCall *call, CfsClient *cfs, uint32_t vmid, int64_t asked);

@@ -7,4 +7,4 @@
               .doc = "Proceed even if this removes the newest copy of a VM's disks.")
 
 /** api_check_removal: removal_check(), whose warning goes to the caller or to the task's log. */
-bool api_check_removal(ApiCall *call, const Removal *removal, GError **error);
+[[nodiscard]] bool api_check_removal(ApiCall *call, const Removal *removal, GError **error);

@@ -33,8 +33,8 @@ char *selection_parse_path(const char *given, const char *node, GError **error);
 extern const ApiMethod api_revisions_erase_on_node; /* erase.c */
 
 /* rights.c */
-bool revisions_may_read(ApiCall *call, const char *key);
-bool revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error);
+[[nodiscard]] bool revisions_may_read(ApiCall *call, const char *key);
+[[nodiscard]] bool revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error);
 
 /* A revert in progress. */
 typedef struct {
@@ -49,12 +49,13 @@ typedef struct {
 } Revert;
 
 JsonNode *revert_run(ApiCall *call, const void *data, GError **error); /* revert.c */
-bool revert_check_files(Revert *revert, GError **error);               /* check.c */
-bool revert_check_vms(Revert *revert, GError **error);                 /* check_vm.c */
+[[nodiscard]] bool revert_check_files(Revert *revert, GError **error); /* check.c */
+[[nodiscard]] bool revert_check_vms(Revert *revert, GError **error);   /* check_vm.c */
 bool revert_commit(Revert *revert, GError **error);                    /* commit.c */
 
 /* check_lasting.c */
-bool revert_check_lasting(const Revert *revert, const Selection *selection, GError **error);
+[[nodiscard]] bool revert_check_lasting(const Revert *revert, const Selection *selection,
+                                        GError **error);
 
 /** revert_text_after: (transfer full) (nullable): the file @path as it will be */
 char *revert_text_after(const Revert *revert, const char *path);

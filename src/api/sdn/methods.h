@@ -9,7 +9,7 @@ extern const ApiMethod *const api_sdn_node_methods[];    /* status, and the appl
 
 /** api_sdn_check_nic: whether the caller has SDN.Use for the `netN` value @net: on its bridge or
  *  vnet unless it has a tag, and on each VLAN of `tag` and `trunks` */
-bool api_sdn_check_nic(ApiCall *call, const QPropertyString *net, GError **error);
+[[nodiscard]] bool api_sdn_check_nic(ApiCall *call, const QPropertyString *net, GError **error);
 
 /** api_sdn_add_vnets: appends this node's vnets that the caller may use or audit to @rows, a list
  *  of network interfaces */

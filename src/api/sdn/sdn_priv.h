@@ -19,5 +19,5 @@ const SdnItem *sdn_api_find(const SdnConfig *config, SdnKind kind, const char *i
 /** sdn_api_path: (transfer full): the permission path of @item; a subnet has its vnet's */
 char *sdn_api_path(const SdnItem *item);
 
-bool sdn_api_may_see(ApiCall *call, const char *path); /* SDN.Audit or SDN.Allocate */
+[[nodiscard]] bool sdn_api_may_see(ApiCall *call, const char *path); /* SDN.Audit or SDN.Allocate */
 bool sdn_api_denied(GError **error, const char *path, const char *privileges); /* returns false */

@@ -15,8 +15,9 @@ extern const ApiMethod api_storage_verify, api_storage_compact;
  *
  * Checks the options and the password, and creates the catalog of a new storage.
  */
-bool api_storage_check_restic(ApiCall *call, const QSection *section, bool is_new, GHashTable *keys,
-                              char **removed, ResticIdText *key_digest, GError **error);
+[[nodiscard]] bool api_storage_check_restic(ApiCall *call, const QSection *section, bool is_new,
+                                            GHashTable *keys, char **removed,
+                                            ResticIdText *key_digest, GError **error);
 
 /** api_storage_describe_restic: adds to @row of the content list, if @volume is such a backup. */
 void api_storage_describe_restic(const StorageVolume *volume, JsonObject *row);

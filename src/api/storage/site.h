@@ -10,9 +10,9 @@ char *api_site_post(gpointer call, const char *node, const char *path, JsonObjec
                     GError **error);
 
 /** api_site_check_restic: blames the parameter @name unless @id is a storage of the type restic */
-bool api_site_check_restic(ApiCall *call, const char *name, const char *id, bool writes,
-                           GError **error);
+[[nodiscard]] bool api_site_check_restic(ApiCall *call, const char *name, const char *id,
+                                         bool writes, GError **error);
 
 /** api_site_check_time: an ApiCheck for a parameter such as `before` */
-bool api_site_check_time(const char *name, const char *value, GError **error);
+[[nodiscard]] bool api_site_check_time(const char *name, const char *value, GError **error);
 int64_t api_site_time(const char *value); /* of a checked value */

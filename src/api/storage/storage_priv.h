@@ -9,7 +9,8 @@ char *api_storage_volid(const char *storage, const char *volume, GError **error)
 
 /** api_storage_may: Errors: Q_ERROR_DENIED unless the caller has @privilege on the volume's storage
  */
-bool api_storage_may(ApiCall *call, const char *volid, const char *privilege, GError **error);
+[[nodiscard]] bool api_storage_may(ApiCall *call, const char *volid, const char *privilege,
+                                   GError **error);
 
 /* Each adds to @txn, so that a storage and what belongs to it come and go at once. */
 
@@ -24,7 +25,7 @@ void storage_drop_secrets(CfsClient *cfs, CfsTxn *txn, const char *id);
 void storage_drop_rights(CfsClient *cfs, CfsTxn *txn, const char *id);
 
 /* Whether the caller may see @volume in a list, or all volumes of the storage of @id. */
-bool api_storage_may_see(ApiCall *call, const StorageVolume *volume);
-bool api_storage_may_see_all(ApiCall *call, const char *id);
+[[nodiscard]] bool api_storage_may_see(ApiCall *call, const StorageVolume *volume);
+[[nodiscard]] bool api_storage_may_see_all(ApiCall *call, const char *id);
 
 extern const ApiMethod api_storage_types;

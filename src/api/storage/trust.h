@@ -12,4 +12,5 @@ bool api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *c
 
 /** api_storage_check_trust: for a change by another user than root. @stored: (nullable)
  *  Errors: Q_ERROR_DENIED if it makes a storage trusted, or gives a trusted one other files */
-bool api_storage_check_trust(const QSection *stored, const QSection *section, GError **error);
+[[nodiscard]] bool api_storage_check_trust(const QSection *stored, const QSection *section,
+                                           GError **error);

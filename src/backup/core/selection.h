@@ -33,7 +33,7 @@ bool backup_selection_has(const BackupSelection *selection, uint32_t vmid, const
 
 /** backup_selection_check: Errors: Q_ERROR_INVALID, blaming an option: there is no selection, or
  *  there are two */
-bool backup_selection_check(GHashTable *options, GError **error);
+[[nodiscard]] bool backup_selection_check(GHashTable *options, GError **error);
 
 /** backup_vmid_list: (transfer full) (element-type uint32_t): the IDs in @text (nullable), sorted,
  *  each once */

@@ -35,10 +35,10 @@ bool restic_archives_copy(const ResticCopy *options, const ResticCatalog *source
  * repository. A job therefore writes only to a catalog whose master key root has approved. */
 bool restic_archives_approve(CfsClient *cfs, const ResticCatalog *catalog,
                              GError **error) Q_MUST_CHECK;
-bool restic_archives_check_approved(const ResticCatalog *catalog, GError **error);
+[[nodiscard]] bool restic_archives_check_approved(const ResticCatalog *catalog, GError **error);
 
 /* For a command of root, it is enough that root has added the storage with this master key. */
 ResticIdText restic_archives_key_digest(const ResticCatalog *catalog);
 bool restic_archives_record_added(CfsClient *cfs, const char *storage, const ResticIdText *digest,
                                   GError **error);
-bool restic_archives_check_known(const ResticCatalog *catalog, GError **error);
+[[nodiscard]] bool restic_archives_check_known(const ResticCatalog *catalog, GError **error);

@@ -26,6 +26,6 @@ char *restic_mount_path(const ResticMount *mount);
 /** restic_mount_check: @count: rises with the caller's progress.
  *  Errors: restic has exited, or neither it nor the caller has made progress for two minutes, or
  *  outside a task for 30 s */
-bool restic_mount_check(ResticMount *mount, uint64_t count, GError **error);
+[[nodiscard]] bool restic_mount_check(ResticMount *mount, uint64_t count, GError **error);
 
 char *restic_mount_complaint(const ResticMount *mount); /* (transfer full): of restic, or "" */

@@ -83,7 +83,7 @@ run_restic(Run *run, const ResticRepository *repository, const char *const *word
     q_stop_hold();
     bool succeeded = restic_command_run(run->store, repository->name, words, NULL, &cause);
     if (!succeeded && !run->store->read_only) {
-        restic_lock_check_none(repository, NULL);
+        (void)restic_lock_check_none(repository, NULL);
     }
     run->is_stopped = q_stop_take() || (!succeeded && cause->code == Q_ERROR_BUSY);
     q_stop_release();

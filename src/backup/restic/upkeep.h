@@ -19,7 +19,7 @@ typedef struct {
 } ResticUpkeep;
 
 /** restic_verify: records each result. A failed repository is never a parent again (B7). */
-bool restic_verify(const ResticUpkeep *upkeep, GError **error);
+[[nodiscard]] bool restic_verify(const ResticUpkeep *upkeep, GError **error);
 
 /** restic_compact: frees the data that no backup uses. */
 bool restic_compact(const ResticUpkeep *upkeep, GError **error);

@@ -17,8 +17,9 @@ bool cluster_version_at_least(CfsClient *cfs, int version);
 
 /** cluster_version_require: @what: for the message, e.g. "the option 'reboot_wait'".
  *  @error: Q_ERROR_UNSUPPORTED with the names of the older nodes */
-bool cluster_version_require(CfsClient *cfs, int version, const char *what, GError **error);
+[[nodiscard]] bool cluster_version_require(CfsClient *cfs, int version, const char *what,
+                                           GError **error);
 
 /** cluster_version_check_peer: @error: Q_ERROR_UNSUPPORTED with the steps to upgrade @node, if it
  * is online with a release that is too old to work with this one */
-bool cluster_version_check_peer(CfsClient *cfs, const char *node, GError **error);
+[[nodiscard]] bool cluster_version_check_peer(CfsClient *cfs, const char *node, GError **error);

@@ -475,7 +475,8 @@ void pending_free(gpointer pending);
 void order_log(Replica *r, LogItem item); /* (transfer full) its body; notes the history */
 void order_log_clear(Replica *r);
 bool order_reload_config(Replica *r);
-bool order_may_say(const Replica *r); /* with the open epoch on disk, and a vote now or just now */
+[[nodiscard]] bool
+order_may_say(const Replica *r); /* with the open epoch on disk, and a vote now or just now */
 bool order_owes(const Replica *r,
                 bool durable); /* our word on what was before a change of voters */
 bool order_has_confirmed(const Member *member, uint64_t position);

@@ -90,7 +90,7 @@ UpdateChange *update_add_change(Update *update, UpdateChangeKind kind);
 void update_void_proofs(Update *update); /* once, before it is sent */
 /** update_use_diffs: replaces writes by differences from @tree. Returns: whether it replaced any */
 bool update_use_diffs(Update *update, const Tree *tree);
-bool update_may_use_reserve(const char *path); /* TREE_RESERVE_BYTES */
+[[nodiscard]] bool update_may_use_reserve(const char *path); /* TREE_RESERVE_BYTES */
 GBytes *update_encode(const Update *update);
 Update *update_decode(QReader *reader); /* NULL: malformed */
 

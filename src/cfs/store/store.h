@@ -45,7 +45,7 @@ CfsLoaded *cfs_store_load(CfsStore *store, GError **error);
 /** store_file_check_format: reads the database's `user_version`, which is the cluster version, and
  *  changes nothing. This process must not have @path open. Errors: Q_ERROR_UNSUPPORTED: it is newer
  */
-bool store_file_check_format(const char *path, GError **error);
+[[nodiscard]] bool store_file_check_format(const char *path, GError **error);
 
 /** cfs_store_set_aside: ends the writing and moves the file, damaged as it is, into FOLDER/backup/;
  *  cfs_store_load() then begins with an empty one. Returns: (transfer full): to where */

@@ -26,7 +26,7 @@ typedef struct {
 
 const FwOption *fw_option_find(FwFileKind file, const char *name); /* in any case; or NULL */
 const FwOption *fw_option_at(size_t n);                            /* NULL after the last */
-bool fw_option_check(const FwOption *option, const char *value, GError **error);
+[[nodiscard]] bool fw_option_check(const FwOption *option, const char *value, GError **error);
 
 /* The value in @file (nullable), or the default if it is absent or invalid. */
 const char *fw_option_text(const FwFile *file, FwFileKind kind, const char *name);

@@ -12,7 +12,8 @@
 #define SHUTDOWN_REPORT_KEY "cluster-shutdown" /* a status key: the progress of a node */
 
 /** guest_check_no_cluster_shutdown: @action: "start". Errors: Q_ERROR_BUSY */
-bool guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_no_cluster_shutdown(const char *action, uint32_t vmid,
+                                                   GError **error);
 
 /** guest_cluster_shutdown_has_list: SHUTDOWN_VMS_FILE is of this cluster, readable or not. */
 bool guest_cluster_shutdown_has_list(void);

@@ -37,8 +37,8 @@ GuestFile *guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GErr
 
 /** guest_file_check_digest: @digest (nullable): of what the caller has seen. Errors:
  *  Q_ERROR_CONFLICT with @changed, one of the above */
-bool guest_file_check_digest(const GuestFile *file, const char *digest, const char *changed,
-                             GError **error);
+[[nodiscard]] bool guest_file_check_digest(const GuestFile *file, const char *digest,
+                                           const char *changed, GError **error);
 
 /** guest_find_node: (transfer full): the node that has @vmid, of whatever guest type; NULL if none
  * (no error), or with an error */
@@ -65,8 +65,8 @@ bool guest_ha_ignores_all(CfsClient *cfs);
 bool guest_ha_status_ignores_all(const HaStatus *status);
 
 /* A template cannot have the requested state "started". Call one of these before either is set. */
-bool guest_ha_check_start(CfsClient *cfs, uint32_t vmid, GError **error);
-bool guest_ha_check_template(CfsClient *cfs, uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_ha_check_start(CfsClient *cfs, uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_ha_check_template(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** guest_ha_request: sets the requested state in ha/resources.cfg. */
 bool guest_ha_request(CfsClient *cfs, uint32_t vmid, const char *state, GError **error);

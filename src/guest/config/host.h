@@ -23,7 +23,7 @@ JsonObject *guest_host_cpu_offer_known(bool kvm);
 char *guest_host_cpu_models(GError **error);
 
 /** guest_host_check_cpu: Errors: Q_ERROR_NOT_FOUND if the installed QEMU lacks @model */
-bool guest_host_check_cpu(const char *model, GError **error);
+[[nodiscard]] bool guest_host_check_cpu(const char *model, GError **error);
 
 /** guest_cpu_model_exists: whether a VM may be configured with it: the installed QEMU has it, or a
  *  newer one may (guest/core/cpu_model.h). */

@@ -21,7 +21,7 @@ char *guest_import_state(CfsClient *cfs, GError **error);
 bool guest_import_state_holds(const char *state);
 
 /** guest_import_check: Errors: Q_ERROR_BUSY with IMPORT_HOLD_TEXT, or those of cfsd */
-bool guest_import_check(CfsClient *cfs, GError **error);
+[[nodiscard]] bool guest_import_check(CfsClient *cfs, GError **error);
 
 /** guest_import_awaits_placement: @vmid was replicated in a Quorate cluster, and is imported but
  *  not confirmed. Any node may have its newest disks. @awaits: (out) */

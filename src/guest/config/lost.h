@@ -5,4 +5,4 @@
 
 /** guest_check_id_unused: for an ID without a file. Errors: Q_ERROR_EXISTS: such a VM may be
  * running */
-bool guest_check_id_unused(CfsClient *cfs, uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_id_unused(CfsClient *cfs, uint32_t vmid, GError **error);

@@ -34,4 +34,4 @@ bool guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id,
 
 /** guest_check_recorded: Errors: Q_ERROR_CONFLICT if the running QEMU is not the one on record,
  *  or there is none: "VM N not running" */
-bool guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error);

@@ -54,7 +54,7 @@ bool passing_block_node(Passing *passing, JsonObject *node, GError **error);
  * A header can change after root has read it, and no option keeps QEMU from opening the data file
  * or the extents that it then names.
  */
-bool passing_check_opened(JsonArray *nodes, const char *passed, GError **error);
+[[nodiscard]] bool passing_check_opened(JsonArray *nodes, const char *passed, GError **error);
 
 /** passing_object: rewrites the options of object-add: a secret gets a file that QEMU can read. */
 bool passing_object(Passing *passing, JsonObject *object, GError **error);

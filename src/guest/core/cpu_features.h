@@ -43,8 +43,8 @@ char *guest_cpu_disabled(const char *cpu); /* (transfer full): its "-feature"s, 
  *
  * Errors: Q_ERROR_UNSUPPORTED, naming what the node lacks
  */
-bool guest_cpu_check(JsonObject *offer, const char *node, const char *cpu, bool running,
-                     GError **error);
+[[nodiscard]] bool guest_cpu_check(JsonObject *offer, const char *node, const char *cpu,
+                                   bool running, GError **error);
 
 /** guest_cpu_mask: (transfer full): @cpu; if it is a pinned `host` or `max`, with the further
  *  features of @offer turned off */

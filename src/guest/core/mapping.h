@@ -69,7 +69,8 @@ GPtrArray *guest_mapping_list(const char *text);
 char *guest_mapping_replace(const char *text, const char *id, const GuestMapping *mapping);
 
 /** guest_mapping_check: validates .map as a user has given it. Errors: Q_ERROR_INVALID */
-bool guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping, GError **error);
+[[nodiscard]] bool guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping,
+                                       GError **error);
 
 /** guest_mapping_property: (transfer full) (nullable): the value of @name in an @entry of .map */
 char *guest_mapping_property(const char *entry, const char *name);

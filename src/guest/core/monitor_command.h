@@ -9,4 +9,4 @@
  *
  * Errors: Q_ERROR_DENIED
  */
-bool guest_monitor_check(const char *line, GError **error);
+[[nodiscard]] bool guest_monitor_check(const char *line, GError **error);

@@ -39,7 +39,8 @@ GuestConfig *guest_config_effective(const GuestConfig *config);
 
 /** guest_check_boot: Errors: Q_ERROR_INVALID if `boot: order=` names something that is no bootable
  *  device, or, without @allow_missing, a device that the VM does not have. */
-bool guest_check_boot(const GuestSection *section, bool allow_missing, GError **error);
+[[nodiscard]] bool guest_check_boot(const GuestSection *section, bool allow_missing,
+                                    GError **error);
 
 /** guest_volume_is_owned: whether the volume's name says that it belongs to @vmid. */
 bool guest_volume_is_owned(const char *volume, uint32_t vmid);

@@ -149,8 +149,8 @@ const char *guest_command_blockdev(const GuestCommand *command, const char *node
 
 /** guest_net_check_mtu: whether card @id fits a bridge of @bridge_mtu (0: it has none).
  *  @nets_mtu: (nullable): as in GuestHost */
-bool guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets_mtu,
-                         int bridge_mtu, GError **error);
+[[nodiscard]] bool guest_net_check_mtu(const char *id, const QPropertyString *net,
+                                       const char *nets_mtu, int bridge_mtu, GError **error);
 
 bool guest_cpu_model_is_arm(const char *name);
 bool guest_cpu_flag_is_allowed(const char *flag);

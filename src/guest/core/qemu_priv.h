@@ -27,7 +27,7 @@ char *qemu_comma(const char *text); /* commas doubled, as QEMU's options want th
 bool qemu_has_primary_gpu(const QemuBuild *build); /* a hostpciN with x-vga=1 */
 bool qemu_has_folders(const QemuBuild *build);     /* their servers read the guest's memory */
 
-bool qemu_arm_check(const QemuBuild *build, GError **error);
+[[nodiscard]] bool qemu_arm_check(const QemuBuild *build, GError **error);
 char *qemu_arm_cpu(const QemuBuild *build, GError **error); /* the value of -cpu */
 void qemu_arm_board(QemuBuild *build);
 

@@ -10,7 +10,8 @@
 #define GUEST_FREEZE_MS 60000 /* a busy file system writes all that it holds first */
 
 bool guest_agent_is_enabled(const GuestSection *section);
-bool guest_agent_may_freeze(const GuestSection *section); /* it is, and `freeze-fs` is not off */
+[[nodiscard]] bool
+guest_agent_may_freeze(const GuestSection *section); /* it is, and `freeze-fs` is not off */
 bool guest_agent_port_is_open(uint32_t vmid);   /* by the guest; true if QEMU does not respond */
 bool guest_agent_port_is_serial(uint32_t vmid); /* type=isa, which always counts as open */
 bool guest_agent_has_client(uint32_t vmid);     /* on the host's socket, which serves only one */

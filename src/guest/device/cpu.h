@@ -17,7 +17,7 @@ char *guest_cpu_continue(const char *node, const GuestSection *section, const ch
 
 /** guest_cpu_check_option: whether this node can start a VM whose `cpu` is @option with KVM. It
  *  starts no QEMU, and passes as long as the node's offer is unknown. */
-bool guest_cpu_check_option(CfsClient *cfs, const char *option, GError **error);
+[[nodiscard]] bool guest_cpu_check_option(CfsClient *cfs, const char *option, GError **error);
 
 /**
  * guest_cpu_check_target:
@@ -25,8 +25,8 @@ bool guest_cpu_check_option(CfsClient *cfs, const char *option, GError **error);
  *
  * Returns: whether node @target would continue the VM of @section with its present CPU @cpu
  */
-bool guest_cpu_check_target(const GuestSection *section, const char *cpu, const char *target,
-                            JsonObject *offer, GError **error);
+[[nodiscard]] bool guest_cpu_check_target(const GuestSection *section, const char *cpu,
+                                          const char *target, JsonObject *offer, GError **error);
 
 /** guest_cpu_note: records for guest_cpu_passthrough_vms() that the VM is started with @command. */
 void guest_cpu_note(uint32_t vmid, const GuestSection *section, const GuestCommand *command);

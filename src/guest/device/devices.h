@@ -17,7 +17,8 @@ bool guest_devices_free(CfsClient *cfs, const GuestSection *section, GError **er
 
 /** guest_devices_check_mappings: as guest_devices_ready(), for every device that a mapping has on
  *  this node. */
-bool guest_devices_check_mappings(CfsClient *cfs, const GuestSection *section, GError **error);
+[[nodiscard]] bool guest_devices_check_mappings(CfsClient *cfs, const GuestSection *section,
+                                                GError **error);
 
 /**
  * guest_huge_pages_ready:

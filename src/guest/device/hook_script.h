@@ -11,7 +11,7 @@ typedef struct HookScript HookScript;
 
 /** hook_script_check: whether @volume can be a hook script, approved or not.
  *  Errors: Q_ERROR_INVALID if it is no snippet, not there or not executable */
-bool hook_script_check(StorageSet *set, const char *volume, GError **error);
+[[nodiscard]] bool hook_script_check(StorageSet *set, const char *volume, GError **error);
 
 [[nodiscard]] bool hook_script_needs_approval(StorageSet *set, const char *name);
 

@@ -13,12 +13,13 @@
 /** guest_pci_check: whether device @key can be passed through here, if it is free. Of a mapping
  *  with several devices, one must pass. @mapped: (nullable)
  *  Errors: Q_ERROR_NOT_FOUND, Q_ERROR_UNSUPPORTED */
-bool guest_pci_check(const char *root, const char *key, const QPropertyString *pci,
-                     const GuestMapped *mapped, GError **error);
+[[nodiscard]] bool guest_pci_check(const char *root, const char *key, const QPropertyString *pci,
+                                   const GuestMapped *mapped, GError **error);
 
 /** guest_pci_check_free: as guest_pci_check(), and Q_ERROR_BUSY if VMs have reserved all. */
-bool guest_pci_check_free(const char *root, const char *key, const QPropertyString *pci,
-                          const GuestMapped *mapped, GError **error);
+[[nodiscard]] bool guest_pci_check_free(const char *root, const char *key,
+                                        const QPropertyString *pci, const GuestMapped *mapped,
+                                        GError **error);
 
 /** guest_pci_reserve: chooses a free device for each hostpciN of @section. */
 bool guest_pci_reserve(const char *root, uint32_t vmid, const GuestSection *section,

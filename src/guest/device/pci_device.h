@@ -10,8 +10,8 @@ char **pci_device_addresses(const char *root, const char *list);
 
 /** pci_device_check: the device exists and has an IOMMU group. @mapped: (nullable): what it must be
  */
-bool pci_device_check(const char *root, const char *address, const GuestMapped *mapped,
-                      GError **error);
+[[nodiscard]] bool pci_device_check(const char *root, const char *address,
+                                    const GuestMapped *mapped, GError **error);
 
 int pci_device_group(const char *root, const char *address);      /* -1: none */
 char *pci_device_driver(const char *root, const char *address);   /* (transfer full); "": none */

@@ -33,4 +33,4 @@ bool guest_port_connect(const GuestPort *port, GError **error);
 bool guest_ports_set_up(uint32_t vmid, bool up);
 
 /** guest_port_check_trunks: Errors: Q_ERROR_UNSUPPORTED if its bridge cannot pass its trunks */
-bool guest_port_check_trunks(const GuestPort *port, GError **error);
+[[nodiscard]] bool guest_port_check_trunks(const GuestPort *port, GError **error);

@@ -13,11 +13,11 @@
  *
  * Returns: whether this node has @resource
  */
-bool guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource,
-                          bool activate, GError **error);
+[[nodiscard]] bool guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn,
+                                        const char *resource, bool activate, GError **error);
 
 /** guest_resource_may_hang: its lookup touches a file system that may be remote. */
-bool guest_resource_may_hang(const char *resource);
+[[nodiscard]] bool guest_resource_may_hang(const char *resource);
 
 /** guest_node_probe: this node, with the host resources of @needs looked up now. Its hardware is
  *  left unknown. @set: must outlive the result */

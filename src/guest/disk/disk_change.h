@@ -20,7 +20,8 @@ typedef struct {
 
 /** guest_check_move: refuses what would move @volume to where it is, in the words that provisioning
  *  tools take for "done already". Cheap: looks at nothing but the name. */
-bool guest_check_move(const char *volume, const char *storage, const char *format, GError **error);
+[[nodiscard]] bool guest_check_move(const char *volume, const char *storage, const char *format,
+                                    GError **error);
 
 /** guest_move_disk: to another storage or format. The guest goes on meanwhile. */
 bool guest_move_disk(const GuestCall *call, const GuestMove *move, GError **error);

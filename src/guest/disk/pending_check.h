@@ -12,5 +12,5 @@
  * Checks that this node could start the VM with its pending changes. Drives and NICs other than
  * @keys are left out, and so is a fault that the VM has without the changes.
  */
-bool guest_pending_check(const GuestCall *call, const GuestConfig *config, const char *const *keys,
-                         char **key, GError **error);
+[[nodiscard]] bool guest_pending_check(const GuestCall *call, const GuestConfig *config,
+                                       const char *const *keys, char **key, GError **error);

@@ -34,8 +34,9 @@ char *guest_snapshot_unable(StorageSet *set, const GuestSection *section);
 
 /** guest_snapshot_check_volume: the snapshot @name in @volid, if it has one, is the one in @config.
  *  A replica can keep a deleted snapshot whose name the VM has reused. Errors: Q_ERROR_CONFLICT */
-bool guest_snapshot_check_volume(StorageSet *set, const GuestConfig *config, const char *name,
-                                 const char *volid, GError **error);
+[[nodiscard]] bool guest_snapshot_check_volume(StorageSet *set, const GuestConfig *config,
+                                               const char *name, const char *volid, GError **error);
 
 /** guest_snapshot_check: an OperationCheck: the VM's disks can have snapshots. */
-bool guest_snapshot_check(const GuestCall *call, gconstpointer unused, GError **error);
+[[nodiscard]] bool guest_snapshot_check(const GuestCall *call, gconstpointer unused,
+                                        GError **error);

@@ -135,7 +135,7 @@ JsonObject *guest_incoming_state(uint32_t vmid);
 
 /** guest_check_arrived: fails between the handover of a migration and the VM's first instruction on
  *  this node. QEMU aborts if a monitor command writes to a disk then. */
-bool guest_check_arrived(uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_arrived(uint32_t vmid, GError **error);
 
 /** guest_outgoing_state: (transfer full): {running, completed, broken} of the QEMU here. */
 JsonObject *guest_outgoing_state(uint32_t vmid);
@@ -155,8 +155,8 @@ GPtrArray *guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestF
 
 /** guest_migrate_check_no_writers: no program writes to a local disk of this VM, which
  *  will migrate offline. @is_running: it has yet to be stopped for that */
-bool guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, bool is_running,
-                                    GError **error);
+[[nodiscard]] bool guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file,
+                                                  bool is_running, GError **error);
 
 /** guest_migrate_obstacles_here: (transfer full) (element-type utf8): on the target: why the VM
  *  could not run here. @machine, @nets_mtu: as in GuestHardware; NULL for a stopped VM */

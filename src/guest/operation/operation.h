@@ -95,7 +95,7 @@ bool operation_is_interrupted(uint32_t vmid);    /* and has waited long enough *
 char *operation_with_lock(uint32_t vmid, const char *word);
 
 /** guest_file_check_lock: Errors: Q_ERROR_BUSY "VM is locked (backup)" */
-bool guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error);
+[[nodiscard]] bool guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error);
 
 void operation_cancel_reboot(uint32_t vmid); /* the VM is not started again */
 

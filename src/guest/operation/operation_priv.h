@@ -50,7 +50,8 @@ bool operation_lock_run_state(uint32_t vmid, GError **error); /* until its last 
 /* ------------------------------------------------------------------ undo.c, undo_stored.c,
  * legacy.c */
 
-bool undo_check_table(const GuestCall *call, GError **error); /* Errors: Q_ERROR_INTERNAL: none */
+[[nodiscard]] bool undo_check_table(const GuestCall *call,
+                                    GError **error); /* Errors: Q_ERROR_INTERNAL: none */
 
 /** undo_effect: repeatable. @is_own: its operation is alive, and has its locks */
 bool undo_effect(const GuestCall *call, const Effect *effect, bool is_own, GError **error);

@@ -10,10 +10,12 @@
 bool restore_guard_refuse(const GuestSection *section, uint32_t vmid, GError **error);
 
 /** guest_file_check_power_lock: guest_file_check_lock() for the operations that are allowed */
-bool guest_file_check_power_lock(const GuestFile *file, bool skiplock, GError **error);
+[[nodiscard]] bool guest_file_check_power_lock(const GuestFile *file, bool skiplock,
+                                               GError **error);
 
 /** restore_guard_check_write: refuses an update that changes the lock or a disk of such a VM. */
-bool restore_guard_check_write(const GuestConfig *before, const GuestFile *file, GError **error);
+[[nodiscard]] bool restore_guard_check_write(const GuestConfig *before, const GuestFile *file,
+                                             GError **error);
 
 /** restore_guard_check_replication: for replication, which ignores other locks. */
-bool restore_guard_check_replication(const GuestCall *call, GError **error);
+[[nodiscard]] bool restore_guard_check_replication(const GuestCall *call, GError **error);

@@ -46,8 +46,8 @@ bool operation_journal_has_changed(CfsClient *cfs, uint32_t vmid, uint64_t versi
 bool operation_reserve_vm(const GuestCall *call, const char *word, GError **error);
 
 /** operation_check_unreserved: Errors: Q_ERROR_BUSY: an operation on another node fills @volume */
-bool operation_check_unreserved(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volume,
-                                GError **error);
+[[nodiscard]] bool operation_check_unreserved(CfsClient *cfs, StorageSet *set, uint32_t vmid,
+                                              const char *volume, GError **error);
 
 /** stored_read: (transfer full) (element-type Effect): the VM's entries in /etc/pve */
 GPtrArray *stored_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error);

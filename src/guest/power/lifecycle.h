@@ -41,7 +41,7 @@ bool guest_shutdown(const GuestCall *call, bool force_stop, GError **error);
  * between them, but not if somebody else stops, starts or moves it meanwhile. Not for a guarded
  * guest, which its manager starts again. */
 bool guest_reboot(const GuestCall *call, GError **error);
-bool guest_check_can_reboot(uint32_t vmid, GError **error); /* Errors: Q_ERROR_BUSY */
+[[nodiscard]] bool guest_check_can_reboot(uint32_t vmid, GError **error); /* Errors: Q_ERROR_BUSY */
 
 /** guest_reset: a paused VM stays paused; one that has halted for another reason boots. */
 bool guest_reset(const GuestCall *call, GError **error);

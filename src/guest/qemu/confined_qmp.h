@@ -18,7 +18,7 @@ JsonNode *confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const 
 
 /** confined_qmp_check_start: for a new, unconfined QEMU that has got descriptors. It quits
  *  if it has opened other files for these images. */
-bool confined_qmp_check_start(uint32_t vmid, GError **error);
+[[nodiscard]] bool confined_qmp_check_start(uint32_t vmid, GError **error);
 
 bool qmp_is_confined(const Qmp *qmp);
 

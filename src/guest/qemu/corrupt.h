@@ -17,8 +17,8 @@ bool corrupt_find_drive(Qmp *qmp, char **drive, GError **error);
 
 /** corrupt_check_command: refuses @command if it would describe a corrupt disk.
  *  @arguments: (nullable) */
-bool corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
-                           GError **error);
+[[nodiscard]] bool corrupt_check_command(Qmp *qmp, uint32_t vmid, const char *command,
+                                         JsonObject *arguments, GError **error);
 
 /* The reason of each I/O error of a corrupt disk, except for the one that has found the damage. */
 #define CORRUPT_IO_ERROR "No medium found"

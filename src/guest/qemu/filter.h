@@ -51,7 +51,8 @@ bool live_switch_image(Qmp *qmp, const LiveDisk *disk, const char *image, GError
 void live_switch_clean_up(Qmp *qmp, const LiveDisk *disk); /* after an interrupted one */
 
 bool live_has_discards(const LiveDisk *disk); /* its option discard=on */
-bool live_may_forget(const LiveDisk *disk);   /* replication_image_forget() has an effect */
+[[nodiscard]] bool
+live_may_forget(const LiveDisk *disk); /* replication_image_forget() has an effect */
 
 char *live_socket_path(uint32_t vmid); /* (transfer full): of QEMU's NBD server */
 

@@ -20,7 +20,7 @@ bool guest_is_frozen(uint32_t vmid);
 char *guest_frozen_text(uint32_t vmid);
 
 /** guest_check_not_frozen: S58. Errors: Q_ERROR_BUSY, with what happens to the VM next */
-bool guest_check_not_frozen(uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_not_frozen(uint32_t vmid, GError **error);
 
 /** guest_check_frozen_killable: Errors: Q_ERROR_BUSY: killing it would reset this host (S58) */
-bool guest_check_frozen_killable(uint32_t vmid, GError **error);
+[[nodiscard]] bool guest_check_frozen_killable(uint32_t vmid, GError **error);

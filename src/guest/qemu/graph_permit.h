@@ -14,4 +14,4 @@ void graph_permit_free(GraphPermit *permit);  /* NULL is fine */
 
 /** graph_permit_check: Errors: Q_ERROR_INTERNAL if the QMP @command changes the block graph, and
  *  this thread has no permit for @vmid. */
-bool graph_permit_check(uint32_t vmid, const char *command, GError **error);
+[[nodiscard]] bool graph_permit_check(uint32_t vmid, const char *command, GError **error);

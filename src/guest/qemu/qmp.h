@@ -98,7 +98,7 @@ bool qmp_agent_sync(Qmp *agent, int timeout_ms, GError **error);
 
 /** qmp_agent_may_be_trimming: the agent does one thing at a time, and a trim can outlast its
  *  caller. True for an hour at most. */
-bool qmp_agent_may_be_trimming(uint32_t vmid);
+[[nodiscard]] bool qmp_agent_may_be_trimming(uint32_t vmid);
 
 /** qmp_agent_is_silent: the error for that, in the words that clients know. Returns: false */
 bool qmp_agent_is_silent(GError **error);

@@ -37,7 +37,8 @@ bool guest_disks_fit_ha(CfsClient *cfs, StorageSet *set, uint32_t vmid, const Gu
                         GError **error);
 
 /** guest_disk_check: what guest_disk_prepare() would refuse, without making anything. */
-bool guest_disk_check(StorageSet *set, const char *id, const char *value, GError **error);
+[[nodiscard]] bool guest_disk_check(StorageSet *set, const char *id, const char *value,
+                                    GError **error);
 
 /** guest_disks_free: deletes volumes that nothing uses (guest/volume/release.h); each failure is
  * logged, none stops the others. Returns: the number of those left */
@@ -46,8 +47,9 @@ int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
 
 /** guest_disks_check_drop: before @config of VM @vmid is written: no other VM uses @volumes, which
  *  it has ceased to name, or a volume that a pending deletion will free. */
-bool guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid,
-                            const GuestConfig *config, GPtrArray *volumes, GError **error);
+[[nodiscard]] bool guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid,
+                                          const GuestConfig *config, GPtrArray *volumes,
+                                          GError **error);
 
 /**
  * guest_disk_named:

@@ -15,7 +15,7 @@ bool image_is_locked(const char *path, ImageLockers lockers);
 
 /* A quick test of many images that opens none of them. An open zvol could not be replaced. */
 char *image_locks_read_all(void); /* (transfer full) */
-bool image_locks_may_include(const char *all_locks, const char *path);
+[[nodiscard]] bool image_locks_may_include(const char *all_locks, const char *path);
 
 /** image_exclude_writers: Returns: a descriptor that holds the lock; -1 if there can be none */
 int image_exclude_writers(const char *path);

@@ -27,13 +27,15 @@ typedef struct {
 
 /** volume_release_check: whether all of @volumes (element-type utf8) could be freed or renamed. For
  *  refusing an operation before it changes anything. */
-bool volume_release_check(const VolumeRelease *release, GPtrArray *volumes, GError **error);
-bool volume_release_check_one(const VolumeRelease *release, const char *volid, GError **error);
+[[nodiscard]] bool volume_release_check(const VolumeRelease *release, GPtrArray *volumes,
+                                        GError **error);
+[[nodiscard]] bool volume_release_check_one(const VolumeRelease *release, const char *volid,
+                                            GError **error);
 
 /** volume_release_check_migration: whether the owners of @volumes (element-type utf8) could leave
  *  this node. Their local disks are then deleted, or become replicas that later runs overwrite. */
-bool volume_release_check_migration(StorageSet *set, CfsClient *cfs, const GPtrArray *volumes,
-                                    GError **error);
+[[nodiscard]] bool volume_release_check_migration(StorageSet *set, CfsClient *cfs,
+                                                  const GPtrArray *volumes, GError **error);
 
 /** volume_release_free: Errors: also those of storage_free() */
 bool volume_release_free(const VolumeRelease *release, const char *volid, GError **error);

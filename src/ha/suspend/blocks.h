@@ -16,7 +16,7 @@ void blocks_free(Blocks *blocks); /* leaves them in place */
 bool blocks_install(Blocks *blocks, const GPtrArray *vms, const BlockExemptions *exemptions,
                     GError **error);
 /** blocks_verify: fails if a block is missing, which it then restores. */
-bool blocks_verify(Blocks *blocks, const BlockExemptions *exemptions, GError **error);
+[[nodiscard]] bool blocks_verify(Blocks *blocks, const BlockExemptions *exemptions, GError **error);
 /** blocks_lift: first destroys the orphaned sockets that have waited behind them. */
 bool blocks_lift(Blocks *blocks, GError **error);
 

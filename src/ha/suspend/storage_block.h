@@ -28,5 +28,6 @@ bool storage_block_install(StorageBlock *block, const BlockExemptions *exemption
 
 /** storage_block_verify: fails if a device has lost its filter. A new device gets one, and all get
  *  a new one if @exemptions have changed. */
-bool storage_block_verify(StorageBlock *block, const BlockExemptions *exemptions, GError **error);
+[[nodiscard]] bool storage_block_verify(StorageBlock *block, const BlockExemptions *exemptions,
+                                        GError **error);
 bool storage_block_lift(StorageBlock *block, GError **error);

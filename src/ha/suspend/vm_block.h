@@ -11,5 +11,5 @@
  *  ARP. @cgroups: (element-type uint64_t). @id: (out): the kernel's ID of the program */
 bool vm_block_install(const GArray *cgroups, uint32_t *id, GError **error);
 
-bool vm_block_verify(uint32_t id, GError **error);
+[[nodiscard]] bool vm_block_verify(uint32_t id, GError **error);
 bool vm_block_lift(GError **error); /* fine if there is none */

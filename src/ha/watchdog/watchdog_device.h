@@ -22,7 +22,7 @@ WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, bool accep
                                      bool must_run, GError **error);
 
 /** watchdog_device_check: the errors of watchdog_device_open() that show without opening it. */
-bool watchdog_device_check(const char *path, bool accept_virtual, GError **error);
+[[nodiscard]] bool watchdog_device_check(const char *path, bool accept_virtual, GError **error);
 
 /**
  * watchdog_device_probe:
@@ -57,4 +57,4 @@ bool watchdog_device_reset_host(const char *path, GError **error);
 bool watchdog_device_runs(const char *path);
 
 /** watchdog_device_may_probe: the part of watchdog_device_probe() that arms nothing */
-bool watchdog_device_may_probe(const char *path, GError **error);
+[[nodiscard]] bool watchdog_device_may_probe(const char *path, GError **error);

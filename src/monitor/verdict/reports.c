@@ -113,8 +113,8 @@ verdict_add_reports(Doctor *doctor, JsonArray *findings)
     g_autoptr(NotifyFindings) checked = notify_findings_new();
     guint online = 0;
 
-    monitor_check_storages(cluster, checked);
-    monitor_check_links(cluster, checked);
+    (void)monitor_check_storages(cluster, checked);
+    (void)monitor_check_links(cluster, checked);
     for (guint i = 0; i < cluster->nodes->len; i++) {
         online += g_array_index(cluster->nodes, MonitorNode, i).online;
     }

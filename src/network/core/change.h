@@ -26,4 +26,5 @@ bool network_change_unsets_mtu(const NetworkChange *change, const char *name);
 /** network_change_check: whether each started interface is up in the state @now, with its
  * addresses, MTU and ports. Errors: Q_ERROR_IO with the first difference, or Q_ERROR_UNREACHABLE if
  * that is a missing DHCP lease */
-bool network_change_check(const NetworkChange *change, JsonObject *now, GError **error);
+[[nodiscard]] bool network_change_check(const NetworkChange *change, JsonObject *now,
+                                        GError **error);

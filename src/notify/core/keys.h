@@ -25,7 +25,7 @@ extern const NotifyKey notify_keys[];
 const NotifyKey *notify_key_find(const char *type, const char *name); /* NULL: none */
 
 /** notify_key_check: also checks that the file can store @value. No error repeats a secret. */
-bool notify_key_check(const NotifyKey *key, const char *value, GError **error);
+[[nodiscard]] bool notify_key_check(const NotifyKey *key, const char *value, GError **error);
 
 /** notify_base64_text: (transfer full): Errors: Q_ERROR_INVALID unless it encodes UTF-8 text */
 char *notify_base64_text(const char *base64, GError **error);

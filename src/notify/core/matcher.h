@@ -5,7 +5,7 @@
 /* A `matcher` section: its lists match-severity, match-field and match-calendar. */
 
 /** notify_matcher_check_entry: @key is one of the three lists. Errors: Q_ERROR_INVALID */
-bool notify_matcher_check_entry(const char *key, const char *entry, GError **error);
+[[nodiscard]] bool notify_matcher_check_entry(const char *key, const char *entry, GError **error);
 
 /**
  * notify_matcher_matches:

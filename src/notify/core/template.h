@@ -23,4 +23,4 @@ typedef enum {
 char *notify_template_render(const char *text, const NotifyEvent *event, GHashTable *secrets,
                              NotifyInsert insert, GError **error);
 
-bool notify_template_check(const char *text, GError **error);
+[[nodiscard]] bool notify_template_check(const char *text, GError **error);

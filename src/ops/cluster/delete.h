@@ -4,14 +4,14 @@
 /* The steps that `pvecm delnode`, `pvecm leave` and the replacement of a node share. */
 
 /** cluster_check_offline: Errors: Q_ERROR_BUSY: @node is in Corosync's membership */
-bool cluster_check_offline(const CorosyncNode *node, GError **error);
+[[nodiscard]] bool cluster_check_offline(const CorosyncNode *node, GError **error);
 
 /** cluster_check_idle: S4. Errors: Q_ERROR_BUSY: @node holds its HA lease, or may run a VM */
-bool cluster_check_idle(CfsClient *cfs, const CorosyncNode *node, GError **error);
+[[nodiscard]] bool cluster_check_idle(CfsClient *cfs, const CorosyncNode *node, GError **error);
 
 /** cluster_check_no_local_vms: before this host's /etc/pve is exchanged, after which its VMs would
  *  be killed for lack of a run record. Errors: Q_ERROR_BUSY */
-bool cluster_check_no_local_vms(GError **error);
+[[nodiscard]] bool cluster_check_no_local_vms(GError **error);
 
 /** cluster_has_online_majority: whether the online nodes have most of the votes of @conf.
  *  @without: (nullable): a node that does not count at all */
@@ -19,12 +19,13 @@ bool cluster_has_online_majority(CfsClient *cfs, const CorosyncConf *conf, const
 
 /** cluster_check_last_member: whether the cluster's configuration may be discarded.
  *  Errors: Q_ERROR_BUSY */
-bool cluster_check_last_member(CfsClient *cfs, bool force, GError **error);
+[[nodiscard]] bool cluster_check_last_member(CfsClient *cfs, bool force, GError **error);
 
 /** cluster_check_removal: all checks before @node is removed. Warns of what stays behind, and logs
  *  the result of a dry run. */
-bool cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *node,
-                           const ClusterDelete *args, GError **error);
+[[nodiscard]] bool cluster_check_removal(Ops *ops, const CorosyncConf *conf,
+                                         const CorosyncNode *node, const ClusterDelete *args,
+                                         GError **error);
 
 /** cluster_void_runs: S57: a VM that is only suspended on @node must never be resumed. */
 bool cluster_void_runs(CfsClient *cfs, const CorosyncNode *node, GError **error);

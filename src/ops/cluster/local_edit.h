@@ -12,8 +12,9 @@
 bool local_edit_undo(CfsClient *cfs, const char *node, GError **error);
 
 /** local_edit_check_join: Errors: Q_ERROR_CONFLICT: such an edit would keep a new node out */
-bool local_edit_check_join(CfsClient *cfs, GError **error);
+[[nodiscard]] bool local_edit_check_join(CfsClient *cfs, GError **error);
 
 /** local_edit_check_removal: Errors: Q_ERROR_CONFLICT: this node, @own, has such an edit. If all
  *  members have it, it is never undone, and Corosync would keep the removed node. */
-bool local_edit_check_removal(const CorosyncConf *conf, const char *own, GError **error);
+[[nodiscard]] bool local_edit_check_removal(const CorosyncConf *conf, const char *own,
+                                            GError **error);

@@ -14,8 +14,8 @@ typedef struct {
     int64_t nodeid, votes, token_coefficient;
 } ClusterCreate;
 
-bool cluster_create_check(Ops *ops, const ClusterCreate *args,
-                          GError **error); /* changes nothing */
+[[nodiscard]] bool cluster_create_check(Ops *ops, const ClusterCreate *args,
+                                        GError **error); /* changes nothing */
 bool cluster_create(Ops *ops, const ClusterCreate *args, GError **error);
 
 typedef struct {
@@ -94,7 +94,7 @@ int cluster_parse_links(char **given, CorosyncLink links[COROSYNC_LINKS], GError
 
 /** cluster_check_own_name: may this host be called as it is, in a cluster that it founds or joins?
  */
-bool cluster_check_own_name(Ops *ops, GError **error);
+[[nodiscard]] bool cluster_check_own_name(Ops *ops, GError **error);
 
 /** cluster_write_key: Corosync's key, new; 0400. Errors: Q_ERROR_EXISTS. */
 bool cluster_write_key(const char *path, GError **error);
@@ -113,7 +113,8 @@ bool cluster_join_resume(const char *node, GError **error);
 
 /** cluster_record_check: whether the record of an interrupted join or leave is from before the
  *  node's present cluster. Starts quorate-cfsd if that is needed to find out, unless @dry_run. */
-bool cluster_record_check(const JoinState *state, bool dry_run, bool *is_obsolete, GError **error);
+[[nodiscard]] bool cluster_record_check(const JoinState *state, bool dry_run, bool *is_obsolete,
+                                        GError **error);
 
 /** cluster_record_discard: ends an obsolete record. A database that it set aside becomes a backup.
  */

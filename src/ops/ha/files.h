@@ -24,7 +24,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSections, ha_sections_free)
 HaSections *ha_sections_read(CfsClient *cfs, const char *path, GError **error);
 
 /** ha_sections_check_digest: @digest (nullable). Errors: Q_ERROR_CONFLICT "detected modified …" */
-bool ha_sections_check_digest(const HaSections *sections, const char *digest, GError **error);
+[[nodiscard]] bool ha_sections_check_digest(const HaSections *sections, const char *digest,
+                                            GError **error);
 
 /** ha_sections_commit: writes @sections on condition of the version read. */
 bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error) Q_MUST_CHECK;
@@ -45,8 +46,8 @@ GPtrArray *ha_cluster_nodes(CfsClient *cfs, GHashTable **online, GError **error)
 
 /** ha_check_node: whether @node is configured and, if @is_online, online. Errors: blames @parameter
  */
-bool ha_check_node(CfsClient *cfs, const char *parameter, const char *node, bool is_online,
-                   GError **error);
+[[nodiscard]] bool ha_check_node(CfsClient *cfs, const char *parameter, const char *node,
+                                 bool is_online, GError **error);
 
 /** ha_forget_resource: takes @sid out of HA, and with @purge out of every rule: together.
  *  Errors: Q_ERROR_NOT_FOUND */

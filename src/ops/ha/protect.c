@@ -123,7 +123,7 @@ plan_vm(Ops *ops, StorageSet *set, const GuestFile *file, const ProtectQuery *qu
         q_set_error(&refusal, Q_ERROR_INVALID, "it is a template, which never runs");
     } else if (guest_disks_fit_ha(ops_cfs(ops, NULL), set, file->vmid, section, &refusal)
                && survey->replicated) {
-        protect_room_check(ops, set, file, query, &refusal);
+        (void)protect_room_check(ops, set, file, query, &refusal);
     }
     survey->plan = protect_plan_new(query);
     if (refusal != NULL) {

@@ -7,5 +7,5 @@
 /** protect_room_check: fills no_room of @query for the VM of @file, which is on this node. What the
  *  first transfers of other jobs have yet to write counts as used.
  *  Returns: false if the VM's volumes cannot be replicated */
-bool protect_room_check(Ops *ops, StorageSet *set, const GuestFile *file, const ProtectQuery *query,
-                        GError **error);
+[[nodiscard]] bool protect_room_check(Ops *ops, StorageSet *set, const GuestFile *file,
+                                      const ProtectQuery *query, GError **error);

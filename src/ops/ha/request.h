@@ -5,7 +5,7 @@
 /* Requests to the CRM, checked against its status and the rules before they are queued. */
 
 /** ha_check_armed: Errors: Q_ERROR_CONFLICT while HA is disarmed */
-bool ha_check_armed(const HaStatus *status, GError **error);
+[[nodiscard]] bool ha_check_armed(const HaStatus *status, GError **error);
 
 /** ha_takes_requests: whether the master would do what is asked of @sid, and not drop it: while HA
  * is disarmed, and for a service in error. Errors: the way out */

@@ -16,7 +16,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(NetworkPeers, network_peers_free)
 void network_peers_limit_isolation(NetworkPeers *peers, int limit_ms);
 
 /** network_peers_check_isolation: call it often. Errors: Q_ERROR_UNREACHABLE after that limit */
-bool network_peers_check_isolation(NetworkPeers *peers, GError **error);
+[[nodiscard]] bool network_peers_check_isolation(NetworkPeers *peers, GError **error);
 
 /** network_peers_wait: until each peer has responded since this call.
  *  Errors: Q_ERROR_UNREACHABLE names the others */

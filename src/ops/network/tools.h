@@ -10,7 +10,7 @@ JsonObject *network_tools_state(GError **error);
 
 /** network_tools_check: whether ifupdown can parse the plan. It could not undo one that it cannot.
  */
-bool network_tools_check(Ops *ops, GError **error);
+[[nodiscard]] bool network_tools_check(Ops *ops, GError **error);
 
 /** network_tools_describe: logs the commands that network_tools_apply() would run. */
 void network_tools_describe(Ops *ops, const NetworkChange *change);

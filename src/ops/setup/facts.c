@@ -236,7 +236,7 @@ gather_cluster(Setup *setup)
     } else if (facts->address.text != NULL) {
         const char *links[COROSYNC_LINKS] = { facts->address.text, facts->link1.text };
 
-        cluster_create_check(ops, &(ClusterCreate){ .link = (char **)links }, &refusal);
+        (void)cluster_create_check(ops, &(ClusterCreate){ .link = (char **)links }, &refusal);
     }
     facts->cluster_refusal = setup_keep_error(setup, refusal);
 }
@@ -272,7 +272,7 @@ inspect_disk(Setup *setup, size_t index)
     }
     if (in_use == NULL && disk_check_idle(disk, &in_use)
         && setup->host->check_disk(setup->data, disk, &in_use)) {
-        disk_check_empty(disk, &content);
+        (void)disk_check_empty(disk, &content);
     }
     g_autofree char *sectors = setup_output(SETUP_ARGV("blockdev", "--getsz", disk->path));
     found.size_bytes = g_ascii_strtoull(sectors, NULL, 10) * SECTOR_BYTES;

@@ -20,7 +20,7 @@ int64_t shutdown_last_off_s(void);
 
 /** shutdown_check_not_requested: for the loops of tasks that a shutdown waits for.
  *  Errors: Q_ERROR_BUSY */
-bool shutdown_check_not_requested(GError **error);
+[[nodiscard]] bool shutdown_check_not_requested(GError **error);
 
 /** shutdown_task_lock: held by this node's task. Errors: Q_ERROR_BUSY */
 QFileLock *shutdown_task_lock(int wait_ms, GError **error);

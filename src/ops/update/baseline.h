@@ -16,4 +16,5 @@ JsonObject *update_baseline_record(Ops *ops, GError **error);
  *
  * Errors: what has become worse, or why that is not known
  */
-bool update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance, GError **error);
+[[nodiscard]] bool update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance,
+                                         GError **error);

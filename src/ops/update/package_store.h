@@ -18,7 +18,7 @@ bool package_store_fetch(Ops *ops, const char *id, const char *source, GError **
 /** package_store_read: (transfer full): a part of the copy in base64; "" after its end */
 char *package_store_read(const char *id, int64_t offset, GError **error);
 
-bool package_store_verify(const char *id, const char *sha256, GError **error);
+[[nodiscard]] bool package_store_verify(const char *id, const char *sha256, GError **error);
 
 /** package_store_remove: @name: a file or directory of the copy; NULL: all. Failures are logged. */
 void package_store_remove(const char *id, const char *name);

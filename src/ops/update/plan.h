@@ -15,7 +15,8 @@ JsonArray *evacuation_plan(Ops *ops, const char *node, GError **error);
 
 /** evacuation_check_plan: Errors: Q_ERROR_CONFLICT names each VM of @plan that cannot migrate,
  *  and may not be shut down. A locked VM never may. */
-bool evacuation_check_plan(JsonArray *plan, const char *node, bool allow_shutdown, GError **error);
+[[nodiscard]] bool evacuation_check_plan(JsonArray *plan, const char *node, bool allow_shutdown,
+                                         GError **error);
 
 /** evacuation_check_quorum: Errors: Q_ERROR_CONFLICT if the other nodes need @node for quorum */
-bool evacuation_check_quorum(Ops *ops, const char *node, GError **error);
+[[nodiscard]] bool evacuation_check_quorum(Ops *ops, const char *node, GError **error);

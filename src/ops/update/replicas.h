@@ -17,7 +17,7 @@
 char *update_awaited_transfer(Ops *ops, JsonObject *seen, GError **error);
 
 /** update_check_sync: every synchronous job of the cluster is in sync. */
-bool update_check_sync(Ops *ops, GError **error);
+[[nodiscard]] bool update_check_sync(Ops *ops, GError **error);
 
 /**
  * update_check_replicas:
@@ -25,4 +25,4 @@ bool update_check_sync(Ops *ops, GError **error);
  *
  * Every scheduled job to this node has run since the first call. Requests the missing runs.
  */
-bool update_check_replicas(Ops *ops, JsonObject *seen, GError **error);
+[[nodiscard]] bool update_check_replicas(Ops *ops, JsonObject *seen, GError **error);

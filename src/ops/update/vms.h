@@ -21,4 +21,4 @@ int64_t update_vm_boot_s(Ops *ops, uint32_t vmid);
 
 /** update_vm_check_up: it runs, its `up` delay has passed, and its probe succeeds; or it has been
  *  destroyed. */
-bool update_vm_check_up(Ops *ops, uint32_t vmid, GError **error);
+[[nodiscard]] bool update_vm_check_up(Ops *ops, uint32_t vmid, GError **error);

@@ -10,7 +10,8 @@
 /** qemu_check_section: what no key shows alone: the boot order, the balloon against the memory,
  *  a volume in two drives.
  * Only for keys in @changed: a file edited by hand can still be changed elsewhere. */
-bool qemu_check_section(Ops *ops, const GuestSection *section, GHashTable *changed, GError **error);
+[[nodiscard]] bool qemu_check_section(Ops *ops, const GuestSection *section, GHashTable *changed,
+                                      GError **error);
 
 /**
  * qemu_prepare_value: what is written for what a user gave: makes disks, MAC addresses, ids, puts

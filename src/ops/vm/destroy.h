@@ -11,7 +11,8 @@ typedef struct {
 } VmDestroy;
 
 /** vm_destroy_check: whether vm_destroy() would accept the VM in @file. Changes nothing. */
-bool vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, GError **error);
+[[nodiscard]] bool vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file,
+                                    GError **error);
 
 /** vm_destroy: deletes the VM and its volumes. Calling it again completes an interrupted run. */
 bool vm_destroy(Ops *ops, const VmDestroy *args, GError **error);

@@ -19,7 +19,8 @@ bool qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const
 
 /** vm_check_replicated: Errors: Q_ERROR_CONFLICT if the VM runs and is replicated, but not to
  * @target */
-bool vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error);
+[[nodiscard]] bool vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target,
+                                       GError **error);
 
 /** vm_why_no_restart: (transfer full) (nullable): why the VM could not start again on its @node,
  *  as far as that is known */

@@ -57,4 +57,4 @@ bool vm_restore_keeps(const VmRestorePlan *plan, const char *key);
 bool vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error);
 
 /** vm_restore_verify: makes the checks of a restore that concern the archive @name alone. */
-bool vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error);
+[[nodiscard]] bool vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error);

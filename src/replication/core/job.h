@@ -46,7 +46,7 @@ char *replication_job_fault(const QSection *section);
 
 /** replication_job_may_exist: @text, the file, has no valid job @id, but does not prove that it was
  *  removed: the job is commented out, or a line is faulty that may have been its header (D3). */
-bool replication_job_may_exist(const char *text, const char *id);
+[[nodiscard]] bool replication_job_may_exist(const char *text, const char *id);
 
 ReplicationJob *replication_jobs_find(GPtrArray *jobs, const char *id); /* borrowed, or NULL */
 

@@ -35,7 +35,7 @@ OwnVerdict newest_judge(const DataHistory *history, const OwnDisks *own, const O
                         size_t count, const OtherCopy **best);
 
 /** newest_may_start: without the administrator's consent. */
-bool newest_may_start(const DataHistory *history, OwnVerdict verdict, bool by_ha);
+[[nodiscard]] bool newest_may_start(const DataHistory *history, OwnVerdict verdict, bool by_ha);
 
 /** newest_is_writer: @own has written the head in this boot, so no copy can be newer. After a
  * reboot it may be a restored image. */

@@ -100,7 +100,7 @@ uint64_t sync_source_send(SyncSource *source);
 bool sync_source_acknowledge(SyncSource *source, uint64_t number);
 
 /** sync_source_may_complete: Y2: whether the guest may see the write @number completed. */
-bool sync_source_may_complete(const SyncSource *source, uint64_t number);
+[[nodiscard]] bool sync_source_may_complete(const SyncSource *source, uint64_t number);
 
 /* ------------------------------------------------------------------ the background copy */
 

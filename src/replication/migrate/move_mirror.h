@@ -20,7 +20,8 @@ MoveMirror *move_mirror_new(const ReplicationRun *run);
  *  caught up. Call move_mirror_detach() after a failure too. */
 bool move_mirror_start(MoveMirror *mirror, GError **error);
 
-bool move_mirror_check(MoveMirror *mirror, GError **error); /* the target still gets each write */
+[[nodiscard]] bool move_mirror_check(MoveMirror *mirror,
+                                     GError **error); /* the target still gets each write */
 
 /** move_mirror_limit_pause: from another thread, also during the other calls. */
 void move_mirror_limit_pause(MoveMirror *mirror, const GuestDowntime *pause);

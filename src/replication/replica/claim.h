@@ -30,8 +30,8 @@ void replica_assessment_clear(ReplicaAssessment *assessment);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicaAssessment, replica_assessment_clear)
 
 /** replica_check_labels: copy_labels_check(), which only a volume that the VM needs can fail. */
-bool replica_check_labels(Replica *replica, StorageSet *set, const GuestConfig *config,
-                          GError **error);
+[[nodiscard]] bool replica_check_labels(Replica *replica, StorageSet *set,
+                                        const GuestConfig *config, GError **error);
 
 /** replica_accept_images: a person has looked: the guest can start from the images that are here.
  * Errors: Q_ERROR_CONFLICT: one is an unfinished copy */

@@ -5,7 +5,7 @@
 
 /** diverged_check_room: before @volids (element-type utf8) are set aside: their storages have room
  *  for the copies that take their places. Errors: Q_ERROR_FULL */
-bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
+[[nodiscard]] bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
 
 /** diverged_keep: gives @volid another name, as belonging to set @name. There is no @volid then. */
 bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,

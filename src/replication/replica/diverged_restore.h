@@ -20,7 +20,7 @@ typedef struct {
 bool diverged_restore(const GuestCall *call, const DivergedRestore *options, GError **error);
 
 /** diverged_restore_check_idle: Errors: Q_ERROR_BUSY: a restore of @name is unfinished */
-bool diverged_restore_check_idle(CfsClient *cfs, const char *name, GError **error);
+[[nodiscard]] bool diverged_restore_check_idle(CfsClient *cfs, const char *name, GError **error);
 
 /** diverged_restore_revert: if VM @vmid has left this node in the middle of a restore, returns the
  *  volumes that were already renamed to their set. The caller holds replica_lock(). */

@@ -25,8 +25,8 @@ Durability durability_of(uint32_t vmid, const char *job, char **reason);
 /** durability_check_reboot: under the replica's lock, before @replica is relied on. A setting that
  *  was changed just before the reboot is not in the note, so the storage is asked once more.
  *  Errors: the storage of a volume in @required (element-type utf8) does not respond */
-bool durability_check_reboot(Replica *replica, StorageSet *set, GPtrArray *required,
-                             GError **error);
+[[nodiscard]] bool durability_check_reboot(Replica *replica, StorageSet *set, GPtrArray *required,
+                                           GError **error);
 
 /* For store.c: the record was written, or is being removed. */
 bool durability_note_written(uint32_t vmid, const char *job, GError **error);

@@ -43,7 +43,8 @@ bool copy_labels_write(Replica *record, StorageSet *set, GPtrArray *volids, Json
  *  all labels are ahead of the record, as after a restore of the system disk, the record follows.
  *  @required: (element-type utf8): any other volume that cannot be checked counts as missing
  *  Errors: the storage of a required volume is not available */
-bool copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required, GError **error);
+[[nodiscard]] bool copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required,
+                                     GError **error);
 
 /** copy_label_is_obsolete: whether a release without positions has written @record since the label
  *  of @time_s. After a downgrade, it changes the volumes and leaves their labels as they are. */

@@ -36,10 +36,11 @@ char *own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse 
 char *own_copy_damage(const OwnCopy *own, const PublishedCopies *published);
 
 /** own_copy_check: the same as an error, Q_ERROR_CONFLICT. */
-bool own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GError **error);
+[[nodiscard]] bool own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use,
+                                  GError **error);
 
 /** own_disks_check_source: for a run of a stopped VM. Takes the replica lock. */
-bool own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error);
+[[nodiscard]] bool own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** own_disks_warn: for a task that only reads the disks, if that check fails. */
 void own_disks_warn(const GuestCall *call);

@@ -63,7 +63,7 @@ bool own_disks_advance(CfsClient *cfs, uint32_t vmid, int64_t branch, bool mirro
 void own_disks_finish(CfsClient *cfs, uint32_t vmid, int64_t branch);
 
 /* The record alone. */
-bool own_record_check_not_newer(uint32_t vmid, GError **error);
+[[nodiscard]] bool own_record_check_not_newer(uint32_t vmid, GError **error);
 Replica *own_record_read(uint32_t vmid); /* (nullable) */
 bool own_record_write(const Replica *record, GError **error) Q_MUST_CHECK;
 void own_record_forget(uint32_t vmid);

@@ -4,7 +4,7 @@
 /* Applies the verdict of own_check.h to a start, and records the consent that overrides it. */
 
 /* The callbacks of a GuestCall. */
-bool own_disks_check_start(const GuestCall *call, GError **error);
+[[nodiscard]] bool own_disks_check_start(const GuestCall *call, GError **error);
 bool own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error);
 
 /** own_disks_accept_replaced: A8: a user's request to start the stopped VM on this node is consent

@@ -22,17 +22,19 @@ typedef struct {
  *
  * Errors: Q_ERROR_BUSY: a copy has data that no usable copy would keep, and @removal is not forced
  */
-bool removal_check(CfsClient *cfs, const Removal *removal, char **warning, GError **error);
+[[nodiscard]] bool removal_check(CfsClient *cfs, const Removal *removal, char **warning,
+                                 GError **error);
 
 /** removal_check_volume: the same for @volid of VM @vmid on this node. It also refuses a replica
  *  that a job still updates, and even with @force one that is being received. */
-bool removal_check_volume(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
-                          bool force, char **warning, GError **error);
+[[nodiscard]] bool removal_check_volume(CfsClient *cfs, StorageSet *set, uint32_t vmid,
+                                        const char *volid, bool force, char **warning,
+                                        GError **error);
 
 /** replica_check_attachable: Errors: Q_ERROR_BUSY: @volid is a replica that a job updates, of
  *  another VM than @vmid */
-bool replica_check_attachable(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
-                              GError **error);
+[[nodiscard]] bool replica_check_attachable(CfsClient *cfs, StorageSet *set, uint32_t vmid,
+                                            const char *volid, GError **error);
 
 /* The decisions. @removed and @kept (element-type Copy) divide the result of copy_list_read(). */
 

@@ -18,8 +18,8 @@ bool replica_purge(CfsClient *cfs, StorageSet *set, uint32_t vmid, const Replica
 
 /** replica_check_not_stale: for a VM on this node that names @volumes (element-type utf8).
  *  Errors: Q_ERROR_CONFLICT: the image of one of them is stale */
-bool replica_check_not_stale(const Replica *replica, const ReplicaContext *context,
-                             GPtrArray *volumes, GError **error);
+[[nodiscard]] bool replica_check_not_stale(const Replica *replica, const ReplicaContext *context,
+                                           GPtrArray *volumes, GError **error);
 
 /** replica_remove_stale_snapshots: for a VM with @config that is now on this node. Removes from the
  *  images the snapshots that were deleted after the last run. It fails only for one whose name the

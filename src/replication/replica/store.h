@@ -17,7 +17,7 @@ QFileLock *replica_lock(uint32_t vmid, int wait_ms, GError **error);
 
 /** replica_check_not_newer: fails if a newer release wrote a record of the VM's volumes on this
  *  node. They must then be neither used nor changed, so replica_lock() fails too. */
-bool replica_check_not_newer(uint32_t vmid, GError **error);
+[[nodiscard]] bool replica_check_not_newer(uint32_t vmid, GError **error);
 
 Replica *replica_read(uint32_t vmid, const char *job); /* new if there is none */
 bool replica_write(Replica *replica, GError **error) Q_MUST_CHECK;
@@ -57,7 +57,7 @@ bool replica_look_again(Replica *replica, StorageSet *set);
 
 /** replica_check_room: whether the changes that have come can be put into place. A storage that is
  * full in the middle of it would leave neither the old generation nor the new one. */
-bool replica_check_room(const Replica *replica, StorageSet *set, GError **error);
+[[nodiscard]] bool replica_check_room(const Replica *replica, StorageSet *set, GError **error);
 
 /** replica_settle: does what its state leaves to be done after an interruption. */
 bool replica_settle(Replica *replica, StorageSet *set, GError **error);

@@ -56,7 +56,7 @@ bool replication_capture_was_frozen(const ReplicationCapture *capture); /* by th
 
 /** replication_capture_check: Errors: Q_ERROR_CONFLICT: a stopped guest was started meanwhile, so
  *  what was read is no instant. Before the generation counts. */
-bool replication_capture_check(ReplicationCapture *capture, GError **error);
+[[nodiscard]] bool replication_capture_check(ReplicationCapture *capture, GError **error);
 
 /** replication_capture_marks: (transfer full) (nullable): what the images of a stopped guest look
  *  like, to tell next time whether anything has changed. */

@@ -121,7 +121,8 @@ bool run_repair_offer(Run *run, JsonObject *request, GError **error);
  *  Errors: Q_ERROR_CONFLICT: this run cannot, because it migrates the VM or sends snapshots */
 bool run_repair_agree(Run *run, GError **error);
 /** run_repair_check_method: a comparison would overwrite the blocks whose repair waits. */
-bool run_repair_check_method(const Run *run, guint n, ReplicationMethod method, GError **error);
+[[nodiscard]] bool run_repair_check_method(const Run *run, guint n, ReplicationMethod method,
+                                           GError **error);
 const DamagedVolume *run_damage(const Run *run, guint n); /* (nullable) */
 /** run_repair_blocks: @image: (nullable): as replication_capture_open() has returned it */
 bool run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationImage *image,

@@ -19,7 +19,8 @@ GPtrArray *replication_read_checked(CfsClient *cfs, GPtrArray *warnings, GError 
 bool replication_has_jobs(CfsClient *cfs, uint32_t vmid);
 
 /** replication_check_here: only the node that has the guest can run its jobs. */
-bool replication_check_here(CfsClient *cfs, const ReplicationJob *job, GError **error);
+[[nodiscard]] bool replication_check_here(CfsClient *cfs, const ReplicationJob *job,
+                                          GError **error);
 
 char *replication_log_path(const char *job); /* (transfer full) */
 

@@ -16,16 +16,17 @@
 Verification *verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error);
 
 /** verify_record_suspects: verification_suspects() by any job of @vmid among @jobs. */
-bool verify_record_suspects(CfsClient *cfs, GPtrArray *jobs, uint32_t vmid, const char *node);
-bool verify_record_repair_is_due(CfsClient *cfs, const ReplicationJob *job);
+[[nodiscard]] bool verify_record_suspects(CfsClient *cfs, GPtrArray *jobs, uint32_t vmid,
+                                          const char *node);
+[[nodiscard]] bool verify_record_repair_is_due(CfsClient *cfs, const ReplicationJob *job);
 
 /** verify_record_protects: verification_protects_replica() for a job that may have been removed.
  *  Also true if the record cannot be read. */
-bool verify_record_protects(CfsClient *cfs, const char *job);
+[[nodiscard]] bool verify_record_protects(CfsClient *cfs, const char *job);
 
 /** verify_record_awaits_run: the VM continues from a replica that had failed its verification, and
  *  @job has not run since. Its target needs that record to keep the intact disks. */
-bool verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job);
+[[nodiscard]] bool verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job);
 
 /** verify_record_update: @edit is called again if another update came first. */
 typedef void (*VerifyEdit)(Verification *record, gpointer data);

@@ -101,7 +101,8 @@ bool receive_set_aside(Receiver *receiver, GError **error);
 
 /** receive_check_unlocked: no other program writes to a synchronous replica.
  *  @vm_follows: it migrates here, so no lock may keep its QEMU from writing */
-bool receive_check_unlocked(const Receiver *receiver, bool vm_follows, GError **error);
+[[nodiscard]] bool receive_check_unlocked(const Receiver *receiver, bool vm_follows,
+                                          GError **error);
 
 /** receive_prepare_images: for each volume an image of its size and form; a complete copy stays as
  *  it is. */
@@ -119,7 +120,7 @@ ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, G
  *  generation that this overwrites, so it has no undo. */
 bool receive_mirrors_move(const Receiver *receiver);
 bool receive_is_expected(const Receiver *receiver); /* a migration to this node is recorded */
-bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
+[[nodiscard]] bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 
 /* receive_edits.c */
 void receive_note_marks(Receiver *receiver); /* before the copy that is there is judged */
@@ -129,7 +130,7 @@ void receive_stamp_images(Receiver *receiver); /* when only a session's writer h
 /** receive_untouched: (transfer container): IDs of the volumes whose marks would show an edit */
 GPtrArray *receive_untouched(const Receiver *receiver);
 /** receive_check_images: G2, G9: no other program has edited or replaced them. */
-bool receive_check_images(Receiver *receiver, GError **error);
+[[nodiscard]] bool receive_check_images(Receiver *receiver, GError **error);
 
 /* receive_finish.c */
 bool receive_settle(Receiver *receiver, GError **error);
@@ -151,8 +152,9 @@ void receive_drop_equal_aside(Receiver *receiver);
 /* receive_position.c, in the order of a run */
 /** receive_check_position: before anything is changed. Errors: Q_ERROR_CONFLICT: the copy on this
  *  node is newer than the source */
-bool receive_check_position(Receiver *receiver, GError **error);
-bool receive_may_overwrite(const Receiver *receiver); /* the complete copy, if there is one */
+[[nodiscard]] bool receive_check_position(Receiver *receiver, GError **error);
+[[nodiscard]] bool
+receive_may_overwrite(const Receiver *receiver); /* the complete copy, if there is one */
 /** receive_weigh_copy: the record gives up a copy that may not be overwritten.
  *  Returns: (transfer full) (nullable) (element-type utf8): its volumes that this run does not send
  */
@@ -173,7 +175,8 @@ JsonObject *receive_answer_offers(const Receiver *receiver);
 bool receive_snapshot(Receiver *receiver, const ReplicationMessage *message, GError **error);
 /** receive_answer_unfinished: (transfer full): first_transfer_offer() by volume */
 JsonObject *receive_answer_unfinished(const Receiver *receiver);
-bool receive_check_point(Receiver *receiver, const char *point, GError **error); /* all have it */
+[[nodiscard]] bool receive_check_point(Receiver *receiver, const char *point,
+                                       GError **error); /* all have it */
 /** receive_stage_point: from now on, the record's next generation has all stages. */
 void receive_stage_point(Receiver *receiver, const char *point);
 
@@ -183,7 +186,7 @@ void receive_stage_point(Receiver *receiver, const char *point);
 void receive_keep_foreign(const Receiver *receiver, Volume *volume);
 bool receive_has_foreign(const Receiver *receiver, const Volume *volume); /* of such a tool */
 /** receive_check_foreign: before the commit: the tool has taken none that would be lost. */
-bool receive_check_foreign(Receiver *receiver, const Volume *volume, GError **error);
+[[nodiscard]] bool receive_check_foreign(Receiver *receiver, const Volume *volume, GError **error);
 /** receive_prune: when the new generation is in place: snapshots that the source has no more. */
 void receive_prune(Receiver *receiver);
 

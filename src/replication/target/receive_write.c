@@ -61,7 +61,7 @@ monitor_space(gpointer data)
 
             space->is_due = false;
             g_mutex_unlock(&space->mutex);
-            q_space_check(space->path, REPLICATION_PAYLOAD_MAX, 0, &verdict);
+            (void)q_space_check(space->path, REPLICATION_PAYLOAD_MAX, 0, &verdict);
             g_mutex_lock(&space->mutex);
             g_clear_error(&space->verdict);
             space->verdict = verdict;

@@ -6,15 +6,16 @@
 #define VERIFY_STREAM "/replica-verification/"
 
 /** verify_job: on the VM's node. Records and notifies its result. Fails if the replica differs. */
-bool verify_job(const ReplicationRun *run, GError **error);
+[[nodiscard]] bool verify_job(const ReplicationRun *run, GError **error);
 
 /** verify_request_repair: on the VM's node: the next run, which begins now, tries the repair again.
  *  @force: it keeps no copy of the replica. Errors: Q_ERROR_NOT_FOUND: nothing awaits a repair */
-bool verify_request_repair(CfsClient *cfs, const ReplicationJob *job, bool force, GError **error);
+[[nodiscard]] bool verify_request_repair(CfsClient *cfs, const ReplicationJob *job, bool force,
+                                         GError **error);
 
 /** verify_clean_up: removes from QEMU what killed verifications have left.
  *  Returns: whether a verification is running on this node */
-bool verify_clean_up(CfsClient *cfs);
+[[nodiscard]] bool verify_clean_up(CfsClient *cfs);
 
 /** verify_receive_main: the target's process, on @connection. It only reads, and takes no
  *  lock, so it delays neither a synchronous session nor a recovery. */

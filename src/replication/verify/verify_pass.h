@@ -29,8 +29,8 @@ guint verify_result_count_unreadable(const VerifyResult *result);
 
 /** verify_hash_blocks: replication_hash_blocks(), where a block that returns an I/O error gets a
  *  hash of VERIFY_UNREADABLE bytes. */
-bool verify_hash_blocks(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *hashes,
-                        GError **error);
+[[nodiscard]] bool verify_hash_blocks(ReplicationImage *image, uint64_t offset, size_t count,
+                                      uint8_t *hashes, GError **error);
 enum { VERIFY_UNREADABLE = 0xff };
 
 /** verify_drop_cache: the page cache would hide what the disk returns. */
@@ -39,10 +39,10 @@ void verify_drop_cache(const char *path);
 /** verify_metadata: has the target check its qcow2 images, without a lock on the VM's disks. Fails
  *  only for damage: a pass reports any other error.
  *  @limit_ms: for all images; 0: none */
-bool verify_metadata(const ReplicationRun *request, int limit_ms, GError **error);
+[[nodiscard]] bool verify_metadata(const ReplicationRun *request, int limit_ms, GError **error);
 
 /** verify_pass: @run has one volume. The caller has begun OPERATION_VERIFY. */
-bool verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error);
+[[nodiscard]] bool verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error);
 
 /** verify_pass_clean_up: removes the bitmaps of a pass from the VM's QEMU. */
 void verify_pass_clean_up(StorageSet *set, const GuestFile *file);

@@ -69,7 +69,7 @@ bool sdn_zone_has_ipam(const SdnItem *zone);
 bool sdn_zone_has_dhcp(const SdnItem *zone);
 
 /** sdn_vnet_check_tags: Errors: Q_ERROR_INVALID unless NICs may have `tag` or `trunks` on @vnet */
-bool sdn_vnet_check_tags(const SdnItem *vnet, GError **error);
+[[nodiscard]] bool sdn_vnet_check_tags(const SdnItem *vnet, GError **error);
 
 /** sdn_subnet_gateway: whether nodes have a gateway address for it: only in simple and evpn zones
  */

@@ -28,4 +28,4 @@ SdnName sdn_name_resolve(const SdnConfig *running, const char *name, SdnDeviceOw
 bool sdn_name_is_port(const char *name);
 
 /** sdn_name_check_attach: Errors: Q_ERROR_INVALID if no NIC may be attached to @name */
-bool sdn_name_check_attach(const char *name, SdnName meaning, GError **error);
+[[nodiscard]] bool sdn_name_check_attach(const char *name, SdnName meaning, GError **error);

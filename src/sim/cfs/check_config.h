@@ -28,4 +28,4 @@ bool sim_config_suffices(const SimNode *node, SimMask mask, Epoch plan);
 
 /** sim_config_may_show: 13: are the installed voters that @node sees enough for its epoch? If it
  * has left its epoch in this very step: do enough disks have @sequence? */
-bool sim_config_may_show(const SimNode *node, uint64_t sequence);
+[[nodiscard]] bool sim_config_may_show(const SimNode *node, uint64_t sequence);

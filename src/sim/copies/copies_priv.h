@@ -144,7 +144,7 @@ bool copies_have_converged(const World *world);
 
 /* members.c */
 bool copies_has_quorum(const World *world);
-bool copies_may_write(const World *world);
+[[nodiscard]] bool copies_may_write(const World *world);
 void copies_note_members(World *world);
 void copies_leave_cluster(World *world, Node *node);
 GPtrArray *copies_presence_reports(const World *world);

@@ -750,7 +750,7 @@ void check_granted(Fast *fast, const char *lease, HaGeneration before, HaGenerat
 void check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms);
 const HaConfig *check_config(Fast *fast, const char *sid); /* as committed */
 const HaRun *check_record(Fast *fast, const Qemu *qemu);
-bool check_runs_anywhere(Fast *fast, const char *sid);
+[[nodiscard]] bool check_runs_anywhere(Fast *fast, const char *sid);
 void check_killed(Host *host);
 void check_stalled(Host *host);
 void check_cannot_write(Host *host);
@@ -760,7 +760,7 @@ void check_unquiet(Fast *fast, int more);     /* a lasting fault begins or ends 
 void check_tick(Fast *fast);
 Qemu *check_running(Fast *fast, const char *sid); /* on any host; or NULL */
 /* Only @events begins and ends of faults so far, in a cluster of three or more without delays. */
-bool check_is_undisturbed(const Fast *fast, uint64_t events);
+[[nodiscard]] bool check_is_undisturbed(const Fast *fast, uint64_t events);
 void check_start_ended(Fast *fast, const char *sid, bool ok);
 int64_t check_retry_due_ms(Fast *fast, const char *sid); /* A3: at the latest; 0: none is due */
 void check_created(Qemu *qemu);

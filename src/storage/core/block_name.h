@@ -39,4 +39,4 @@ char *block_name_renamed(const char *name, const char *given);
 
 /** block_name_check_raw: Proxmox VE stores a qcow2 image in a logical volume whose name ends in
  *  ".qcow2". Errors: Q_ERROR_UNSUPPORTED for such a @name, if @type is that of plain LVM */
-bool block_name_check_raw(const char *type, const char *name, GError **error);
+[[nodiscard]] bool block_name_check_raw(const char *type, const char *name, GError **error);

@@ -47,4 +47,4 @@ char *storage_section_path(const QSection *section);                   /* file t
 char *storage_section_folder(const QSection *section, const char *content);
 
 /** storage_section_check_folders: Errors: Q_ERROR_INVALID: two contents would be in one folder */
-bool storage_section_check_folders(const QSection *section, GError **error);
+[[nodiscard]] bool storage_section_check_folders(const QSection *section, GError **error);

@@ -22,7 +22,7 @@ typedef struct {
 } ResticCatalog;
 
 /** restic_catalog_check_present: needs no password. Errors: Q_ERROR_NOT_FOUND, and the backend's */
-bool restic_catalog_check_present(const ResticStore *store, GError **error);
+[[nodiscard]] bool restic_catalog_check_present(const ResticStore *store, GError **error);
 
 /** restic_catalog_create: runs `restic init`. */
 bool restic_catalog_create(ResticStore *store, GError **error);

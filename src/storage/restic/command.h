@@ -7,7 +7,7 @@
 enum { RESTIC_STALL_MS = 10 * 60 * 1000 };
 
 /** restic_command_check_installed: Errors: Q_ERROR_UNSUPPORTED, with the name of the package */
-bool restic_command_check_installed(GError **error);
+[[nodiscard]] bool restic_command_check_installed(GError **error);
 
 /* Both (transfer full). @words: "check", …, NULL. The environment is to be added to ours. */
 char **restic_command_argv(const ResticStore *store, const char *const *words);

@@ -7,4 +7,4 @@
 
 /** restic_check_not_in_use: reads through the mount of /etc/pve.
  *  Errors: Q_ERROR_BUSY if a live restore or a rehearsal needs the backup or storage @id */
-bool restic_check_not_in_use(const char *id, GError **error);
+[[nodiscard]] bool restic_check_not_in_use(const char *id, GError **error);

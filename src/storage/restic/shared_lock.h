@@ -22,14 +22,15 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticLock, restic_lock_release)
 bool restic_lock_hand_over(ResticLock *lock, ResticId *id, GError **error);
 
 /** restic_lock_check: Errors: Q_ERROR_CONFLICT if the lock file @id is gone or too old */
-bool restic_lock_check(const ResticRepository *repository, const ResticId *id, GError **error);
+[[nodiscard]] bool restic_lock_check(const ResticRepository *repository, const ResticId *id,
+                                     GError **error);
 
 /** restic_lock_remove_own: removes the locks of @holder, as far as the storage allows. */
 void restic_lock_remove_own(const ResticRepository *repository, pid_t holder);
 
 /** restic_lock_check_none: removes stale locks. Errors: Q_ERROR_BUSY if another one exists */
-bool restic_lock_check_none(const ResticRepository *repository, GError **error);
+[[nodiscard]] bool restic_lock_check_none(const ResticRepository *repository, GError **error);
 
 /** restic_lock_check_clock: call it before a prune. Its lock has the time of the
  *  system clock, and a backup would remove one that looks stale. */
-bool restic_lock_check_clock(GError **error);
+[[nodiscard]] bool restic_lock_check_clock(GError **error);

@@ -34,8 +34,8 @@ bool restic_store_user_key(ResticStore *store, const ResticKdf *kdf, ResticKey *
                            GError **error);
 
 /* Errors: Q_ERROR_DENIED if the storage's options forbid it */
-bool restic_store_check_writable(const ResticStore *store, GError **error);
-bool restic_store_check_deletable(const ResticStore *store, GError **error); /* B8 */
+[[nodiscard]] bool restic_store_check_writable(const ResticStore *store, GError **error);
+[[nodiscard]] bool restic_store_check_deletable(const ResticStore *store, GError **error); /* B8 */
 
 void restic_random(void *bytes, size_t length);
 ResticNonce restic_nonce(void);

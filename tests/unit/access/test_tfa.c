@@ -98,7 +98,7 @@ test_locked(void)
     g_assert_cmpstr(text, ==, "{\"recovery\":[0],\"totp\":true}");
 
     for (int i = 0; i < TFA_TRIES; i++) {
-        tfa_check(user, "recovery:x", 2000000000, NULL);
+        (void)tfa_check(user, "recovery:x", 2000000000, NULL);
     }
     g_assert_false(tfa_check(user, "recovery:0123-4567-89ab-cdef", 2000000000, NULL));
     g_assert_true(tfa_unlock(user));

@@ -40,7 +40,7 @@ add(CorosyncConf *conf, const CorosyncNode *node)
     corosync_conf_add_node(conf, node, NULL, &error);
     g_assert_no_error(error);
     corosync_conf_bump(conf);
-    corosync_conf_check(conf, NULL, &error);
+    (void)corosync_conf_check(conf, NULL, &error);
     g_assert_no_error(error);
 }
 

@@ -154,7 +154,7 @@ zfs_reason(const char *script, const char *volid, GError **error)
     char *reason = NULL;
 
     g_assert_true(q_file_write_atomic("/run/zfs", text, strlen(text), 0700, NULL));
-    storage_durability_check(durability, volid, &reason, error);
+    (void)storage_durability_check(durability, volid, &reason, error);
     return reason;
 }
 

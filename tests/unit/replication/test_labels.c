@@ -76,7 +76,7 @@ find_fault(StorageSet *set, Replica *replica)
 {
     g_autoptr(GError) error = NULL;
 
-    copy_labels_check(replica, set, replica->now.volumes, &error);
+    (void)copy_labels_check(replica, set, replica->now.volumes, &error);
     g_assert_no_error(error);
     return q_json_string(replica->faults, replica->now.volumes->pdata[0], NULL);
 }

@@ -24,8 +24,8 @@ test_amounts(void)
         g_autoptr(GError) error = NULL;
 
         g_test_message("case %zu", i);
-        q_space_check_counted("disk", cases[i].total, cases[i].free, cases[i].bytes, cases[i].rest,
-                              &error);
+        (void)q_space_check_counted("disk", cases[i].total, cases[i].free, cases[i].bytes,
+                                    cases[i].rest, &error);
         if (cases[i].missing == NULL) {
             g_assert_no_error(error);
         } else {

@@ -36,7 +36,7 @@ bool watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GE
  *  Returns: false if there is no deadline */
 bool watchdog_expire(Watchdog *watchdog, HaTime now);
 
-bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
+[[nodiscard]] bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
 
 /** watchdog_next_check_ms: when to ask watchdog_may_feed() again. The short interval applies only
  *  while a promise is overdue, so that it costs an idle node no wake-ups. */
@@ -51,8 +51,8 @@ bool watchdog_is_due(const Watchdog *watchdog, int within_ms, HaTime now);
 
 /** watchdog_may_set_device: whether the device would still fire by every open deadline if it were
  *  fed now with this H and g. Setting a timeout feeds the device. */
-bool watchdog_may_set_device(const Watchdog *watchdog, int device_ms, int granularity_ms,
-                             HaTime now);
+[[nodiscard]] bool watchdog_may_set_device(const Watchdog *watchdog, int device_ms,
+                                           int granularity_ms, HaTime now);
 void watchdog_set_device(Watchdog *watchdog, int device_ms, int granularity_ms);
 
 /** watchdog_deadline: of @owner ({0, 0}: the earliest, its owner in *@owner_out). */

@@ -159,7 +159,7 @@ bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
 /** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
 bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
-bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
+[[nodiscard]] bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_mark_shutdown: G7: sets the shutdown flag of replicated VMs while the host goes down, and
  *  clears it otherwise. */
 void lrm_mark_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world);

@@ -33,7 +33,7 @@ typedef struct {
     bool thaw_failed; /* it is dying, and may have executed or written since its suspension */
 } HaSuspended;
 
-bool ha_suspended_may_have_thawed(const HaSuspended *vm);
+[[nodiscard]] bool ha_suspended_may_have_thawed(const HaSuspended *vm);
 HaSuspended *ha_suspended_copy(const HaSuspended *vm);
 void ha_suspended_free(HaSuspended *vm);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSuspended, ha_suspended_free)

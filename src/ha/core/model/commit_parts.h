@@ -33,7 +33,8 @@ void commit_parts_clear(CommitParts *parts);
 void commit_parts_begin_round(CommitParts *parts, int64_t now_ms);
 bool commit_parts_is_refused(const CommitParts *parts, const char *part);
 /** commit_parts_may_recover: whether the recovery of @sid may be added to @commit */
-bool commit_parts_may_recover(CommitParts *parts, const HaCommit *commit, const char *sid);
+[[nodiscard]] bool commit_parts_may_recover(CommitParts *parts, const HaCommit *commit,
+                                            const char *sid);
 /** commit_parts_end_round: Returns: true: @commit was cut down to its requested states. The rest of
  *  the round is void, and the next one decides it again. */
 bool commit_parts_end_round(CommitParts *parts, HaCommit *commit);

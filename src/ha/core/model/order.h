@@ -32,4 +32,5 @@ const HaConfig *ha_order_before(const HaWorld *world, const HaStatus *status,
 
 /** ha_order_check_depends: @depends of @sid: no loop with what @configs (sid -> HaConfig) say.
  *  Errors: Q_ERROR_INVALID, naming the loop */
-bool ha_order_check_depends(GHashTable *configs, const char *sid, char **depends, GError **error);
+[[nodiscard]] bool ha_order_check_depends(GHashTable *configs, const char *sid, char **depends,
+                                          GError **error);

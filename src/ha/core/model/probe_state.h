@@ -65,7 +65,7 @@ void ha_probe_state_update(HaProbeState *state, const HaProbe *probe, HaGuestSta
                            int64_t now_ms);
 
 /** ha_probe_state_begin_check: Returns: true: a check is due, and the caller has to make it */
-bool ha_probe_state_begin_check(HaProbeState *state, const HaProbe *probe);
+[[nodiscard]] bool ha_probe_state_begin_check(HaProbeState *state, const HaProbe *probe);
 
 /** ha_probe_state_end_check: Returns: true: it counts as a failure */
 bool ha_probe_state_end_check(HaProbeState *state, const HaProbe *probe, HaCheckResult result);

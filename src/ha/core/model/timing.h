@@ -77,7 +77,7 @@ int ha_timing_default_token_ms(int nodes);
 
 /** ha_timing_check: the inequalities (1) to (5) of S38. Errors: Q_ERROR_INVALID, for the first
  *  that fails. */
-bool ha_timing_check(const HaTiming *timing, GError **error);
+[[nodiscard]] bool ha_timing_check(const HaTiming *timing, GError **error);
 
 /* The times on record for one lease generation. Its holder changes them (S61, retime.h). */
 typedef struct {

@@ -22,7 +22,8 @@ bool group_plan_moves(const HaRound *round, const HaGroup *group);
 /** group_plan_decided: the node that was chosen for @group in this round, or NULL */
 const char *group_plan_decided(const HaRound *round, const HaGroup *group);
 /** group_plan_permits: @voluntary: @group does not have to move */
-bool group_plan_permits(HaRound *round, const HaGroup *group, const char *node, bool voluntary);
+[[nodiscard]] bool group_plan_permits(HaRound *round, const HaGroup *group, const char *node,
+                                      bool voluntary);
 /** group_plan_node: where the plan has @group; NULL if it found no node */
 const char *group_plan_node(HaRound *round, const HaGroup *group);
 /** group_plan_is_swap: the planned node of @group is held by groups that wait for @group's own */

@@ -59,7 +59,7 @@ const char *round_choose_anew(HaRound *round, const HaService *service, const ch
 bool *round_group_nodes(HaRound *round, const HaGroup *group, const char *except);
 bool round_group_fails_back(HaRound *round, const HaGroup *group);
 /** round_may_stay: its node is online, can host it, and no hard rule but keep together objects */
-bool round_may_stay(HaRound *round, const HaService *service);
+[[nodiscard]] bool round_may_stay(HaRound *round, const HaService *service);
 /** round_shares_node: a service that it is kept separate from stays on its node, or is coming there
  */
 bool round_shares_node(HaRound *round, const HaService *service);

@@ -50,7 +50,7 @@ ShutdownRequest *shutdown_request_for(const ShutdownView *view, const char *new_
                                       int64_t wait_s);
 
 /** shutdown_allows_startup: there is quorum, and no node may still be going down. */
-bool shutdown_allows_startup(const ShutdownView *view);
+[[nodiscard]] bool shutdown_allows_startup(const ShutdownView *view);
 
 /* ------------------------------------------------------------------ the record of a shutdown */
 

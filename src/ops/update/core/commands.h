@@ -20,7 +20,8 @@ typedef struct {
     int64_t timeout_s; /* 0: as before */
 } UpdateResume;
 
-bool update_check_not_running(const UpdateState *state, GError **error); /* Q_ERROR_BUSY */
+[[nodiscard]] bool update_check_not_running(const UpdateState *state,
+                                            GError **error); /* Q_ERROR_BUSY */
 
 /**
  * update_state_begin:

@@ -107,9 +107,9 @@ test_dhcp(void)
     g_autoptr(GError) stale = NULL, missing = NULL;
 
     g_assert_true(network_change_check(change, moved, NULL));
-    network_change_check(change, kept, &stale);
+    (void)network_change_check(change, kept, &stale);
     g_assert_error(stale, Q_ERROR, Q_ERROR_IO);
-    network_change_check(change, link_local, &missing);
+    (void)network_change_check(change, link_local, &missing);
     g_assert_error(missing, Q_ERROR, Q_ERROR_UNREACHABLE);
 }
 
