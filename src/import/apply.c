@@ -8,6 +8,7 @@
 #include "firewall/core/inputs.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
+#include "guest/fault/disk_list.h"
 #include "import/moved.h"
 #include "import/placement.h"
 #include "import/unreferenced.h"
@@ -15,6 +16,8 @@
 #include "ops/conversion/table.h"
 #include "ops/ha/files.h"
 #include "storage/approvals.h"
+#include "storage/core/claim_file.h"
+#include "storage/core/media.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 
@@ -199,6 +202,21 @@ journal_add_parents(GString *journal, GHashTable *tree, const char *path)
     }
 }
 
+/* The conversion and a start by hand write them. They must not outlive an abort. */
+static void
+journal_add_vm_records(GString *journal, GHashTable *tree, const char *path)
+{
+    static const char *const directories[] = { CLAIM_DIR, DISK_LIST_DIR };
+    ImportGuest guest;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(directories) && import_guest_path(path, &guest); i++) {
+        g_autofree char *record = g_strdup_printf("%s/%u", directories[i], guest.vmid);
+
+        journal_add_parents(journal, tree, record);
+        journal_add(journal, tree, record);
+    }
+}
+
 /* It also lists what daemons derive from the imported files: good versions of firewall files,
  * which would otherwise stay in force, and the rules that HA groups become. */
 static char *
@@ -220,9 +238,10 @@ journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
             journal_add(journal, tree, good);
         }
         journal_add(journal, tree, paths->pdata[i]);
+        journal_add_vm_records(journal, tree, paths->pdata[i]);
     }
     static const char *const derived[] = { HA_RULES_FILE, CONVERSION_FILE, APPROVALS_FILE,
-                                           SCRIPT_APPROVALS_FILE };
+                                           SCRIPT_APPROVALS_FILE, STORAGE_MEDIA_FILE };
     for (size_t i = 0; i < G_N_ELEMENTS(derived); i++) {
         if (!g_hash_table_contains(source->files, derived[i])) {
             journal_add(journal, tree, derived[i]);
