@@ -178,7 +178,7 @@ guest_launch_confined(const GuestCall *call, const GuestLaunch *launch, char **o
     }
     /* There is no second attempt: a QEMU could gain privileges by making its next start fail. */
     if (mode == CONFINE_STRICT
-        && q_matches("(?s).*QEMU exited.*(Permission denied|not permitted).*", failure->message)) {
+        && q_matches("(?s).*(Permission denied|not permitted).*", q_error_quote(failure))) {
         return q_wrap_error(error, failure, failure->code,
                             "%s; if this VM's QEMU needs root, run: qm set %u --confine 0",
                             failure->message, call->vmid);

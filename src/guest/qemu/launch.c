@@ -79,6 +79,7 @@ ended(pid_t pid, const char *log_path, GError **error)
                     ? "; restore a backup, or repair the image with 'qemu-img check -r "
                       "all'; " STORAGE_REPAIR_RISK
                     : "");
+    q_error_set_quote(error, said);
     return true;
 }
 
