@@ -7,7 +7,7 @@
 . "$(dirname "$0")/link-lib.sh"
 lab_up 3 --no-cluster
 
-advice() { on node1 pvecm doctor | grep 'one link at a time'; }
+advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[].text' | grep 'one link at a time'; }
 token_losses() { for n in 1 2 3; do on "node$n" corosync-cmapctl -m stats -g stats.srp.operational_token_lost; done; }
 has_link() { link_is node1 2 "$1" 1 && link_is node1 3 "$1" 1 && link_is node3 1 "$1" 1 && link_is node3 2 "$1" 1; }
 
