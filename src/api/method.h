@@ -83,7 +83,6 @@ struct ApiParam {
     const ApiSplice *splice;
     size_t offset, args_size; /* by API_PARAM */
     char c_type;
-    bool was_boolean; /* an integer that was released as a boolean, and still takes its spellings */
 };
 
 /* A set of keys that another module describes (a guest's configuration, say), spliced in. */

@@ -15,7 +15,6 @@ typedef enum {
     DATACENTER_INTEGER,
     DATACENTER_NUMBER,
     DATACENTER_BOOLEAN,
-    DATACENTER_LEVEL, /* 0 to max; the spellings of a boolean mean 0 and 1 */
 } DatacenterKind;
 
 typedef struct {
@@ -65,9 +64,6 @@ char *datacenter_effective(const char *name, const char *written, GPtrArray *pro
 char *datacenter_value(const char *text, const char *name);            /* in force, or NULL */
 QPropertyString *datacenter_parts(const char *text, const char *name); /* empty if it is not set */
 GPtrArray *datacenter_problems(const char *text);                      /* char *: "line N: …" */
-
-/** datacenter_level: the value (nullable) of a DATACENTER_LEVEL. Returns: -1 if it is invalid */
-int datacenter_level(const char *name, const char *value);
 
 /** datacenter_text_is_insecure: whether @name, "migration" or "replication", is unencrypted */
 bool datacenter_text_is_insecure(const char *text, const char *name);
