@@ -8,6 +8,12 @@ struct FwEdit {
     const FwSection *opened; /* the last section whose header was added */
 };
 
+static const char *
+line_end(const FwEdit *edit)
+{
+    return edit->file->has_crlf ? "\r\n" : "\n";
+}
+
 static int
 end_of_file(const FwEdit *edit)
 {
@@ -53,7 +59,7 @@ fw_edit_insert_before(FwEdit *edit, int line, const char *text)
     const char *earlier = g_hash_table_lookup(edit->inserted, GINT_TO_POINTER(line));
 
     g_hash_table_insert(edit->inserted, GINT_TO_POINTER(line),
-                        g_strconcat(earlier != NULL ? earlier : "", text, "\n", NULL));
+                        g_strconcat(earlier != NULL ? earlier : "", text, line_end(edit), NULL));
 }
 
 static char *
@@ -133,7 +139,7 @@ fw_edit_is_empty(const FwEdit *edit)
 char *
 fw_edit_text(const FwEdit *edit)
 {
-    GString *text = g_string_new(NULL);
+    GString *text = g_string_new(edit->file->has_bom ? "\xef\xbb\xbf" : "");
 
     for (int line = 1; line <= end_of_file(edit); line++) {
         const char *inserted = g_hash_table_lookup(edit->inserted, GINT_TO_POINTER(line));
@@ -145,7 +151,8 @@ fw_edit_text(const FwEdit *edit)
         if (g_hash_table_lookup_extended(edit->replaced, GINT_TO_POINTER(line), NULL,
                                          &replacement)) {
             if (replacement != NULL) {
-                g_string_append_c(g_string_append(text, replacement), '\n');
+                g_string_append(text, replacement);
+                g_string_append(text, line_end(edit));
             }
         } else if (line < end_of_file(edit)) {
             g_string_append_c(g_string_append(text, fw_file_line(edit->file, line)), '\n');

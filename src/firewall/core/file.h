@@ -49,8 +49,8 @@ typedef struct {
 
 struct FwFile {
     FwFileKind kind;
-    GPtrArray *lines; /* as they are in the file, without line ends and a byte order mark */
-    bool has_comments;
+    GPtrArray *lines; /* as they are in the file, without "\n" and a byte order mark */
+    bool has_bom, has_crlf, has_comments;
 
     FwSection *options, *aliases, *rules;
     GPtrArray *sets, *groups; /* FwSection, in the order of the file */
@@ -61,6 +61,7 @@ struct FwFile {
     GHashTable *option_names, *alias_names; /* -> FwItem */
     GHashTable *set_names, *group_names;    /* -> FwSection */
 
+    char *buffer;
     GStringChunk *strings;
 };
 

@@ -651,8 +651,8 @@ test_edit(void)
     fw_edit_append(edit, file->options, "dhcp: 0");
     g_autofree char *text = fw_edit_text(edit);
     g_assert_cmpstr(text, ==,
-                    "# mine\n[rules]\n  in\tDROP  #x\nOUT DROP\n\n"
-                    "[OPTIONS]\nenable: 1\ndhcp: 0\n");
+                    "\xef\xbb\xbf# mine\r\n[rules]\r\n  in\tDROP  #x\r\nOUT DROP\r\n\r\n"
+                    "[OPTIONS]\r\nenable: 1\r\ndhcp: 0\r\n");
 }
 
 static void
