@@ -37,12 +37,13 @@ test_args(void)
     static const char *const served[] = {
         "",
         "-no-such-option",
+        "-drive if=none,driver=raw,file.driver=blkdebug,file.image.driver=null-co",
         "-name 'no end",
         "-kernel /a/vmlinuz --initrd /a/initrd -append '-snapshot root=/dev/vda' -m 1G",
         "-boot reboot-timeout=-1 -global virtio-net-pci.romfile= -bios bios.bin",
         "-cpu host,+kvm_pv_unhalt,kvm=off -device pvpanic -device isa-applesmc,osk=a/b",
         "-fw_cfg name=opt/a,file=/etc/pve/a.ign -fw_cfg name=opt/b,string=/b",
-        "-smbios type=1,serial=ds=nocloud;s=http://a/ -acpitable file=/root/slic.bin",
+        "-smbios type=1,serial=ds=nocloud;s=http://a/ -acpitable file=/srv/slic.bin",
         "-serial file:/run/a -qmp unix:/run/b,server,nowait -serial tcp::4444,server=on",
         "-chardev socket,host=127.0.0.1,server=on,wait=off,id=a,port=7100 -vnc 0.0.0.0:77",
         "-chardev file,id=a,path=/a,append=on -device loader,file=/b,addr=0x10",
@@ -53,6 +54,7 @@ test_args(void)
         "-device vfio-pci,sysfsdev=/sys/bus/mdev/devices/a -device usb-host,hostbus=1",
     };
     static const char *const refused[] = {
+        "-drive if=none,driver=raw,file.driver=blkdebug,file.image.filename=a.raw",
         "-netdev tap,id=a,script=/bin/true,downscript=no",
         "-netdev tap,id=a,ifname=a",
         "-nic bridge,br=vmbr0",
