@@ -168,7 +168,8 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     bool as_commanded = state == HA_STATE_MIGRATE && g_strcmp0(target, service->command_node) == 0;
     replace(&service->options, as_commanded ? service->command_options : NULL);
     service->timeout_s = timeout_s;
-    service->was_running = state == HA_STATE_MIGRATE && is_running(round, service);
+    service->was_running =
+        state == HA_STATE_MIGRATE && !round->crm->omits_was_running && is_running(round, service);
     service->running = service->unanswered = service->stop_failed = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;
     if (!is_kept && service->command_node != NULL && (lost || was_lost))

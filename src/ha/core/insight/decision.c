@@ -725,6 +725,8 @@ ha_decision_replay(JsonObject *rows, JsonObject *line, char **decided, GError **
         return false;
     replay_set_up(&replay, line);
     Crm *crm = crm_memory_restore(memory, &replay.env, replay.world);
+    g_autofree char *commit = q_json_text(json_object_get_member(line, "commit"), Q_JSON_COMPACT);
+    crm->omits_was_running = strstr(commit, "\"was_running\"") == NULL;
     replay.crm = crm;
     crm_step(crm, &replay.env);
 

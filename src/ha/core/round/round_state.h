@@ -45,7 +45,8 @@ struct Crm {
     int64_t master_lost_ms; /* since when the master is seen offline; 0: it is not */
     CrmResign resign;
     CrmStalls stalls;
-    bool predicts;     /* in a trial, where no obstacle passes: it does not wait for a copy */
+    bool omits_was_running; /* in the replay of a decision that release 0.4.0 or older recorded */
+    bool predicts;          /* in a trial, where no obstacle passes: it does not wait for a copy */
     char *futile_wait; /* in a trial: the node whose newer copy would be awaited in vain; or NULL */
 
     /* while master */
