@@ -91,8 +91,11 @@ is_not_found(const GError *error)
 void
 api_compat_check_not_found(ApiCall *call, GError **error)
 {
-    if (is_not_found(*error) && !call->is_cli && !call->is_task
-        && !cfs_quorate(api_cfs(call, NULL), NULL)) {
+    if (!is_not_found(*error) || call->is_cli || call->is_task) {
+        return;
+    }
+    CfsClient *cfs = api_cfs(call, NULL);
+    if (cfs == NULL || !cfs_quorate(cfs, NULL)) {
         g_clear_error(error);
         q_set_error(error, Q_ERROR_NO_QUORUM,
                     "node '%s' has no quorum, so it cannot tell whether the object exists",
