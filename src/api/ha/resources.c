@@ -624,9 +624,9 @@ const ApiMethod api_ha_resource_update = {
 
 static const ApiParam delete_params[] = {
     PARAM_SID,
-    API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true,
-              .doc = "Also remove it from rules, and delete rules that become empty. The default "
-                     "is 1 for ha-manager and the web console, else 0."),
+    API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true, .def = "1",
+              .doc = "Also remove it from rules, and delete rules that become empty. For other "
+                     "callers than ha-manager and the web console, the default is 0."),
     { 0 },
 };
 
