@@ -3,4 +3,4 @@ guest_layers += static_library('guest-node',
   'steward.c', 'watch.c',
   dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest_layers, dependencies: guest_deps)
-layered += { 'guest': [operation_core, guest_core, guest_core_command] + guest_layers }
+layered += { 'guest': [operation_core, guest_core, guest_core_formats, guest_core_command] + guest_layers }
