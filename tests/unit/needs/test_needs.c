@@ -458,7 +458,7 @@ test_firewall(Fixture *fixture, gconstpointer data)
     guest_node_check_firewall(fixture->target, "off");
     assert_start(fixture->target, filtered, NULL, NULL);
     guest_node_check_firewall(fixture->target, NULL);
-    assert_start(fixture->target, filtered, "cannot apply the firewall: it runs an older", NULL);
+    assert_start(fixture->target, filtered, "cannot apply the firewall: quorate-netd is not", NULL);
     guest_node_check_firewall(fixture->target, "on it is stopped");
     assert_start(fixture->target, filtered,
                  "net0: node 'node2' cannot apply the firewall: it is stopped", NULL);

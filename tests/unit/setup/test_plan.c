@@ -32,7 +32,7 @@ check(const SetupOptions *options, const SetupFacts *facts, const char *pattern)
     }
     g_string_append_c(text, '[');
     for (int step = 0; step < SETUP_STEPS; step++) {
-        g_string_append_len(text, &"tbhdDvcrazwpsCn"[step], plan -> steps[step] != NULL);
+        g_string_append_len(text, &"tbhdDvcrazwpsn"[step], plan -> steps[step] != NULL);
     }
     g_string_append_c(text, ']');
     for (guint i = 0; i < plan->warnings->len; i++) {
