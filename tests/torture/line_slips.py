@@ -75,6 +75,8 @@ def faulty_line(run, spoil):
     protected = protected_vm(run)
     names = vars(protected) | {"vmid": protected.vm.vmid, "config": protected.vm.config_path}
     path, pattern = (text.format(**names) for text in PLACES[run.variant])
+    if run.variant == "datacenter":  # the set-up may have written no other option
+        run.must(run.node, "pvesh", "set", "/cluster/options", "--keyboard", "de")
 
     def change(text):
         if run.variant == "backup_job":  # it runs while the line is faulty
