@@ -63,7 +63,7 @@ names_only_open < "$events/eve"; ok "but not to her"
 resyncs() { grep -c '^event: resync' "$events/ada"; }
 before=$(resyncs)
 n pveum acl modify /pool/both --users ada@pve --roles NoAccess
-soon 30 $((before + 1)) "a client is told to reload when it loses a permission" resyncs
+soon 30 $((before + 1)) "a client gets a resync event when it loses a permission" resyncs
 isnt "$(api /cluster/ha/status/current -H "$ada")" "*@($hidden|$open)*" "NoAccess on a pool hides its VMs"
 kill "$ada_stream" "$eve_stream"
 rm -r "$events"

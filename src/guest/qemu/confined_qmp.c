@@ -32,7 +32,7 @@ typedef struct {
     /* A socket that gets its usual path when the command has succeeded */
     char *socket;
     char *bound;     /* where root has bound it; NULL: QEMU creates it */
-    bool has_memory; /* QEMU opens the descriptors of @names anew, and does not consume them */
+    bool has_memory; /* QEMU reopens the descriptors of @names, and does not consume them */
     char *dump;      /* (nullable): the file that gets what QEMU writes to @dump_fd */
     int dump_fd;
 } Request;
