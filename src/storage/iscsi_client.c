@@ -8,7 +8,7 @@
 #define INITIATOR_FILE "/etc/iscsi/initiatorname.iscsi"
 #define DEFAULT_INITIATOR "iqn.2008-11.org.linux-kvm" /* QEMU's */
 
-enum { FILE_MAX_BYTES = 64 * 1024, COMMAND_MS = 5000, PAGE_BYTES = 1024 };
+enum { FILE_MAX_BYTES = 64 * 1024, COMMAND_MS = 5000, LIST_ATTEMPTS = 4, PAGE_BYTES = 1024 };
 
 void
 iscsi_login_clear(IscsiLogin *login)
@@ -49,7 +49,19 @@ iscsi_list_portal(const IscsiLogin *login, const char *portal, bool luns, GError
         argv[count++] = "-i";
         argv[count++] = login->initiator;
     }
-    return q_run_ok(argv, &options, &out, error) ? out : NULL;
+    /* iscsi-ls reads the list of LUNs and then queries each. It fails if one of them, of any
+     * target, is removed in between. That says nothing about the others. */
+    for (int attempt = 1;; attempt++) {
+        g_autoptr(GError) failure = nullptr;
+
+        if (q_run_ok(argv, &options, &out, &failure)) {
+            return out;
+        }
+        if (!luns || attempt == LIST_ATTEMPTS || !g_error_matches(failure, Q_ERROR, Q_ERROR_IO)) {
+            g_propagate_error(error, g_steal_pointer(&failure));
+            return nullptr;
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ the device identification */

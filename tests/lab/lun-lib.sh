@@ -10,7 +10,7 @@ tgt() { n tgtadm --lld iscsi "$@"; }
 map() { # LUN FILE
     tgt -m logicalunit -o new -t 1 -l "$1" -b "$work/$2" && tgt -m logicalunit -o update -t 1 -l "$1" -P "scsi_id=$2"
 }
-unmap() { tgt -m logicalunit -o delete -t 1 -l "$1"; }
+unmap() { within 10 tgt -m logicalunit -o delete -t 1 -l "$1"; } # refused while a probe reads it
 state() { on "${2:-node1}" qm status "$1" --verbose 1 | sed -n 's/^qmpstatus: //p'; } # VMID [NODE]
 counter() { n od -An -tu4 -j 8192 -N 4 $work/aaaa; }
 counter_exceeds() { [ "$(counter)" -gt "$1" ]; }

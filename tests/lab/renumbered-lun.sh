@@ -10,6 +10,10 @@ target_start &&
     n qm set 101 --scsi1 direct:lun2 > /dev/null && within 60 counter_exceeds 0
 ok "one VM writes to a LUN, and another has an idle one" || exit
 
+# iscsi-ls ends with this status if a LUN is removed between two of its requests.
+n sh -ec "cd $work; printf '#!/bin/sh\nrm \$0; exit 10' > iscsi-ls; chmod +x iscsi-ls; PATH=$work:\$PATH pvesm list direct" > /dev/null
+ok "a listing that meets the removal of a LUN is repeated"
+
 unmap 2 && map 2 dddd && unmap 1
 soon 30 io-error "the VM that writes pauses without its LUN" state 100
 is "$(run qm resume 100)" "*virtio0: cannot identify LUN 1*exit [!0]*" "it does not resume while the LUN is missing"
