@@ -154,7 +154,12 @@ static bool
 zfs_destroy(const DiskPool *pool, GPtrArray *freed, GError **error)
 {
     const char *const argv[] = { "zpool", "destroy", pool->name, NULL };
+    g_autofree char *datasets = NULL;
 
+    /* Without this list, zfs_holds() has not seen the directory storages on the pool. */
+    if (!storage_command(&datasets, error, "zfs", "list", "-Hr", "-o", "name", pool->name, NULL)) {
+        return q_prefix_error(error, "cannot tell what pool '%s' holds: ", pool->name);
+    }
     if (freed != NULL && !add_zfs_members(pool->name, freed, error)) {
         return false;
     }
