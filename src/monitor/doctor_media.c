@@ -38,7 +38,7 @@ check_medium(Doctor *doctor, const char *id, const char *node, JsonObject *state
         remedy[0] = g_ascii_toupper(remedy[0]);
         describe(finding_add(doctor, FAULT, "storage", remedy,
                              "Storage '%s' is offline on node '%s': %s", id, node,
-                             verdict == MEDIUM_OTHER ? "its path has another medium"
+                             verdict == MEDIUM_OTHER ? "it has another medium there"
                                                      : "it is not mounted there"),
                  "storage-medium", node, nullptr);
     }

@@ -52,16 +52,17 @@ read_volumes(const QSection *section, const char *name, GError **error)
 
 /* ------------------------------------------------------------------ state and names */
 
-static bool
+static char *
 lvm_activate(const QSection *section, GError **error)
 {
     g_autofree char *pool = lv(section, q_section_get(section, "thinpool", ""));
+    g_autofree char *uuid = NULL;
 
-    if (is_thin(section)) {
-        return storage_command(NULL, error, "lvchange", "-ay", "-K", pool, NULL);
-    }
-    return storage_command(NULL, error, "vgs", "--noheadings", "-o", "vg_name",
-                           q_section_get(section, "vgname", ""), NULL);
+    return (!is_thin(section) || storage_command(NULL, error, "lvchange", "-ay", "-K", pool, NULL))
+                   && storage_command(&uuid, error, "vgs", "--noheadings", "-o", "vg_uuid",
+                                      q_section_get(section, "vgname", ""), NULL)
+               ? g_strdup(g_strstrip(uuid))
+               : NULL;
 }
 
 static void
@@ -581,7 +582,7 @@ lvm_names(const QSection *section, const char *name, GPtrArray *names)
 /* clang-format off */
 const StoragePlugin storage_lvm = {
     .type = "lvm",
-    .activate = lvm_activate,
+    .activate_pool = lvm_activate,
     .status = lvm_status,
     .list = lvm_list,
     .path = lvm_path,
@@ -598,7 +599,7 @@ const StoragePlugin storage_lvm = {
 
 const StoragePlugin storage_lvmthin = {
     .type = "lvmthin",
-    .activate = lvm_activate,
+    .activate_pool = lvm_activate,
     .status = lvm_status,
     .list = lvm_list,
     .path = lvm_path,

@@ -3,7 +3,7 @@
 #include "cfs/client/queries.h"
 #include "storage/core/volume_id.h"
 #include "storage/mark.h"
-#include "storage/plugin.h"
+#include "storage/pool_mark.h"
 #include "storage/volume.h"
 
 static JsonObject *
@@ -15,6 +15,13 @@ entry_of(const StorageSet *set, const char *id)
 }
 
 bool
+storage_has_identity(const Storage *storage)
+{
+    return storage_takes_mark(storage_section(storage))
+           || storage_plugin(storage)->activate_pool != nullptr;
+}
+
+bool
 storage_check_medium(StorageSet *set, const char *volid, GError **error)
 {
     g_autoptr(VolumeId) parsed = volume_id_parse(volid, nullptr);
@@ -22,7 +29,7 @@ storage_check_medium(StorageSet *set, const char *volid, GError **error)
     Storage *storage = storage_get(set, id, nullptr);
     g_autoptr(GError) cause = nullptr;
 
-    if (storage == nullptr || !storage_takes_mark(storage_section(storage))) {
+    if (storage == nullptr || !storage_has_identity(storage)) {
         return true;
     }
     if (!storage_activate(storage, &cause)) {
@@ -30,7 +37,8 @@ storage_check_medium(StorageSet *set, const char *volid, GError **error)
                || q_propagate_error(error, &cause);
     }
     g_autoptr(JsonObject) entry = entry_of(set, id);
-    if (!storage_media_may_lack_mount(entry, storage_set_node(set))
+    if (!storage_takes_mark(storage_section(storage))
+        || !storage_media_may_lack_mount(entry, storage_set_node(set))
         || (storage_media_row(entry, storage_set_node(set)) == nullptr
             && storage_last_verdict(storage) != MEDIUM_UNPROVEN)) {
         return true;
@@ -110,34 +118,45 @@ put_row(const char *text, gpointer data, GError **)
     return storage_media_with_row(rest, change->id, change->node, change->row);
 }
 
-bool
-storage_adopt(Storage *storage, CfsClient *cfs, bool force, GError **error)
+static JsonObject *
+mark_directory(Storage *storage, const char *node, bool force, GError **error)
 {
     const StoragePlugin *plugin = storage_plugin(storage);
     const QSection *section = storage_section(storage);
-    const char *id = storage_id(storage), *node = cfs_client_node(cfs);
-    g_autoptr(JsonObject) entry = entry_of(storage_set_of(storage), id);
+    g_autoptr(JsonObject) entry = entry_of(storage_set_of(storage), storage_id(storage));
     g_autoptr(JsonObject) nothing = json_object_new();
     MediumVerdict verdict = MEDIUM_OTHER;
 
-    if (!storage_takes_mark(section)) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "storage '%s' has no mark: only directories and file shares have one",
-                           id);
-    }
     /* The first judgement needs no readable mark, and finds a server that does not respond. */
     if (!plugin->attach(section, error)
         || !storage_mark_judge(section, nothing, node, &(MediumVerdict){}, error)) {
-        return q_prefix_error(error, "storage '%s': ", id);
+        return nullptr;
     }
     if (!force && storage_mark_judge(section, entry, node, &verdict, nullptr)
         && (verdict == MEDIUM_UNMOUNTED || verdict == MEDIUM_NOT_SHARED)) {
         storage_mark_refuse(section, entry, node, verdict, error);
-        return q_prefix_error(error, "storage '%s': ", id);
+        return nullptr;
     }
-    g_autoptr(JsonObject) row = plugin->activate(section, error)
-                                    ? storage_mark_row(section, entry, node, MARK_ADOPT, error)
-                                    : nullptr;
+    return plugin->activate(section, error)
+               ? storage_mark_row(section, entry, node, MARK_ADOPT, error)
+               : nullptr;
+}
+
+bool
+storage_adopt(Storage *storage, CfsClient *cfs, bool force, GError **error)
+{
+    const QSection *section = storage_section(storage);
+    const char *id = storage_id(storage), *node = cfs_client_node(cfs);
+
+    if (!storage_has_identity(storage)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "storage '%s' has no mark: only directories, file shares, ZFS and LVM "
+                           "have one",
+                           id);
+    }
+    g_autoptr(JsonObject) row = storage_takes_mark(section)
+                                    ? mark_directory(storage, node, force, error)
+                                    : storage_pool_row(storage_plugin(storage), section, error);
     if (row == nullptr) {
         return q_prefix_error(error, "storage '%s': ", id);
     }

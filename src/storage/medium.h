@@ -14,6 +14,12 @@ const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
 void storage_batch_begin(StorageSet *set);
 void storage_batch_end(StorageSet *set);
 
+/** storage_activate_attached: storage_activate() without opening a base, and also if it is lost */
+[[nodiscard]] bool storage_activate_attached(Storage *storage, GError **error);
+
+/** storage_has_identity: it has a mark, or is a pool with an ID */
+bool storage_has_identity(const Storage *storage);
+
 /** storage_last_verdict: of the latest activation; MEDIUM_EXPECTED if that did not get so far */
 MediumVerdict storage_last_verdict(const Storage *storage);
 MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's monitor */

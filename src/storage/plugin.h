@@ -37,6 +37,9 @@ typedef struct {
      *  mark can be checked before activate(). */
     bool (*attach)(const QSection *section, GError **error);
     bool (*activate)(const QSection *section, GError **error);
+    /** activate_pool: in place of activate(), for a pool with an ID of its own, which serves as
+     *  its mark. Returns: (transfer full): that ID */
+    char *(*activate_pool)(const QSection *section, GError **error);
     void (*status)(const QSection *section, StorageStatus *status);
 
     /** list: appends StorageVolume for @vmid (0: all) and @content: NULL: what the storage is for;

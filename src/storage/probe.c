@@ -8,13 +8,12 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "storage/command.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"
 #include "storage/files.h"
 #include "storage/mark.h"
 #include "storage/medium.h"
-#include "storage/plugin.h"
+#include "storage/pool_mark.h"
 #include "sys/process.h"
 
 enum { SECTION_MAX_BYTES = 65536, PROBE_FILE_BYTES = 4096, ZFS_MAGIC = 0x2fc12fc1 };
@@ -170,30 +169,9 @@ find_probed(StorageSet *set, GError **error)
 static bool
 activate(Storage *storage, GError **error)
 {
-    const QSection *section = storage_section(storage);
-
-    return (q_section_get(section, "base", NULL) != NULL
-            && storage_plugin(storage)->activate(section, NULL))
+    return (q_section_get(storage_section(storage), "base", NULL) != NULL
+            && storage_activate_attached(storage, NULL))
            || storage_activate(storage, error);
-}
-
-/* A volume group's UUID serves as its mark, but only to check the option `shared`. Hosts that were
- * cloned from one image have the same UUID, so only a group on a LUN counts as signed. */
-static JsonObject *
-group_row(const QSection *section)
-{
-    g_autoptr(JsonArray) groups =
-        storage_lvm_report("vgs", "vg", "vg_uuid", q_section_get(section, "vgname", ""), NULL);
-    const char *uuid = groups != NULL && json_array_get_length(groups) == 1
-                           ? q_json_string(json_array_get_object_element(groups, 0), "vg_uuid", "")
-                           : "";
-
-    if (*uuid == '\0') {
-        return NULL;
-    }
-    JsonObject *row = q_json_with_string("id", uuid);
-    json_object_set_boolean_member(row, "signed", q_section_get(section, "base", NULL) != NULL);
-    return row;
 }
 
 /* Marks a medium that is new, and reports this node's row if that has changed. */
@@ -212,8 +190,8 @@ add_row(Storage *storage, const char *node, const char *mode, JsonObject *answer
     g_autoptr(JsonObject) row = NULL;
     if (storage_takes_mark(section)) {
         row = storage_mark_row(section, entry, node, action, NULL);
-    } else if (strcmp(storage_type(storage), "lvm") == 0 && (mode != NULL || before == NULL)) {
-        row = group_row(section);
+    } else if (storage_last_verdict(storage) == MEDIUM_NEW) {
+        row = storage_pool_row(storage_plugin(storage), section, NULL);
     }
     if (row != NULL && (before == NULL || !json_object_equal(before, row))) {
         json_object_set_object_member(answer, "row", g_steal_pointer(&row));

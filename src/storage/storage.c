@@ -17,6 +17,7 @@
 #include "storage/move_note.h"
 #include "storage/open_volume.h"
 #include "storage/plugin.h"
+#include "storage/pool_mark.h"
 #include "storage/probe.h"
 #include "storage/reserve.h"
 #include "storage/restic/backups.h"
@@ -397,6 +398,29 @@ attach(Storage *storage, GError **error)
                || storage_mark_refuse(storage->section, entry, set->node, storage->verdict, error));
 }
 
+bool
+storage_activate_attached(Storage *storage, GError **error)
+{
+    const StorageSet *set = storage->set;
+
+    if (is_active_in_batch(storage)) {
+        return true;
+    }
+    if (!attach(storage, error)) {
+        return false;
+    }
+    bool is_pool = storage->plugin->activate_pool != NULL;
+    g_autoptr(JsonObject) entry =
+        is_pool && set->media != NULL ? storage_media_entry(set->media, storage->id) : NULL;
+    if (!(is_pool ? storage_pool_activate(storage->plugin, storage->section, entry, set->node,
+                                          &storage->verdict, error)
+                  : storage->plugin->activate(storage->section, error))) {
+        return false;
+    }
+    storage->activated_in = set->batch;
+    return true;
+}
+
 /* A caller would only wait for a dead storage. One on another medium responds, so attach() decides
  * whether that is still so. */
 static bool
@@ -412,6 +436,13 @@ check_not_dead(const Storage *storage, GError **error)
 static bool
 check_medium(Storage *storage, GError **error)
 {
+    g_autoptr(GError) cause = NULL;
+
+    if (storage->plugin->activate_pool != NULL && storage->set->media != NULL) {
+        return storage_activate_attached(storage, &cause)
+               || !medium_verdict_refuses(storage->verdict)
+               || (q_propagate_error(error, &cause) || blame_storage(error, storage->id));
+    }
     return storage->plugin->attach == NULL || storage->set->media == NULL
            || (check_not_dead(storage, error)
                && (attach(storage, error) || blame_storage(error, storage->id)));
@@ -432,8 +463,7 @@ storage_activate(Storage *storage, GError **error)
     if (q_section_get(storage->section, "base", NULL) != NULL) {
         g_free(storage_open_base(storage, &no_base));
     }
-    if (attach(storage, error) && storage->plugin->activate(storage->section, error)) {
-        storage->activated_in = storage->set->batch;
+    if (storage_activate_attached(storage, error)) {
         return true;
     }
     if (no_base != NULL && no_base->code != Q_ERROR_NOT_FOUND) {
@@ -472,8 +502,7 @@ look(gpointer data)
     g_autoptr(GError) error = NULL;
     Storage *storage = storage_get(this->set, this->id, &error);
 
-    if (storage != NULL && attach(storage, &error)
-        && storage->plugin->activate(storage->section, &error)) {
+    if (storage != NULL && storage_activate_attached(storage, &error)) {
         storage->plugin->status(storage->section, &this->status);
     } else {
         this->status.why = g_strdup(error->message);
@@ -667,7 +696,8 @@ storage_volume_stat(StorageSet *set, const char *volid, GError **error)
     if (volume != NULL) {
         return volume;
     }
-    if (cause->code != Q_ERROR_NOT_FOUND || storage->plugin->attach == NULL) {
+    if (cause->code != Q_ERROR_NOT_FOUND
+        || (storage->plugin->attach == NULL && storage->plugin->activate_pool == NULL)) {
         q_propagate_error(error, &cause);
         return NULL;
     }

@@ -129,19 +129,34 @@ zfs_is_file(const QSection *section, const char *name)
 
 /* ------------------------------------------------------------------ state and names */
 
-static bool
+/* zfs-fuse lacks the options that print only the value. */
+static char *
+read_guid(const char *pool, GError **error)
+{
+    g_autofree char *text = NULL;
+
+    if (!storage_command(&text, error, "zpool", "get", "guid", pool, NULL)) {
+        return NULL;
+    }
+    g_auto(GStrv) parts = g_regex_split_simple("\\sguid\\s+(\\d+)\\s", text, 0, 0);
+    return g_strdup(g_strv_length(parts) > 1 ? parts[1] : "");
+}
+
+static char *
 zfs_activate(const QSection *section, GError **error)
 {
-    if (zvol_pool_is_imported(zfs_pool(section))) {
-        return true;
-    }
     g_autofree char *top = g_strndup(zfs_pool(section), strcspn(zfs_pool(section), "/"));
-    g_autofree char *type = zfs_get_one(zfs_pool(section), "type", NULL);
+    bool is_imported = zvol_pool_is_imported(top);
+    char *guid = read_guid(top, is_imported ? error : NULL);
 
-    return type != NULL
-           || (storage_command(NULL, error, "zpool", "import", "-d", "/dev/disk/by-id", "-o",
-                               "cachefile=none", top, NULL)
-               && ZFS(error, "mount", "-a"));
+    if (guid != NULL || is_imported) {
+        return guid;
+    }
+    return storage_command(NULL, error, "zpool", "import", "-d", "/dev/disk/by-id", "-o",
+                           "cachefile=none", top, NULL)
+                   && ZFS(error, "mount", "-a")
+               ? read_guid(top, error)
+               : NULL;
 }
 
 static void
@@ -741,7 +756,7 @@ zfspool_names(const QSection *section, const char *name, GPtrArray *names)
 /* clang-format off */
 const StoragePlugin storage_zfspool = {
     .type = "zfspool",
-    .activate = zfs_activate,
+    .activate_pool = zfs_activate,
     .status = zfs_status,
     .list = zfs_list,
     .path = zfs_path,

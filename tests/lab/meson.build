@@ -65,7 +65,7 @@ more_lab_tests = [
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',
   'limited-users',
-  'storage-identity',
+  'storage-identity', 'pool-identity',
   'verdict',
   'restic-sync', 'second-site',
   'live-restore',

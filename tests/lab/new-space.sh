@@ -10,7 +10,7 @@ pv=$(on node1 sh -c 'yes secret | head -c 101M > "$0" && losetup --find --show "
 [[ $pv == /dev/loop* ]]; ok "a loop device is full of old data" || exit
 on node1 mkdir $tools
 lab exec node1 -- tee $tools/script < "$(dirname "$0")/lvm-without-mapper" > /dev/null
-on node1 sh -c 'cd "$0" && chmod +x script && for name in lvchange lvcreate lvextend lvremove lvs vgcreate vgs; do ln -s script $name; done' $tools
+on node1 sh -c 'cd "$0" && chmod +x script && for name in lvchange lvcreate lvextend lvremove lvs vgchange vgcreate vgs; do ln -s script $name; done' $tools
 n() { on node1 env "LVM_PV=$pv" sh -c 'PATH=$0:$PATH exec "$@"' $tools "$@"; }
 quiet() { n "$@" > /dev/null 2>&1; }
 volumes() { n lvs --noheadings --nosuffix --units m -o lv_name,lv_size $group | sed 's/\.00$//' | xargs; }
@@ -44,6 +44,10 @@ same "$(content vm-100-disk-2)" image "the target of a copy has no old data in i
 quiet lvcreate --size 12M --name zeroing.node2.0 --setautoactivation n $group
 is "$(n pvesm alloc san 100 vm-100-disk-8 8M 2>&1)" "*lvremove $group/zeroing.node2.0*" "another node's scratch volume stays, and is named if it takes the room"
 quiet lvremove -f $group/zeroing.node2.0
+
+quiet vgchange --uuid $group
+is "$(n qm destroy 100 2>&1; volumes)" "*another pool*pvesm adopt san*vm-100-disk-0*" "another group with the same name is not used"
+quiet pvesm adopt san && within 30 quiet pvesm list san; ok "until it is adopted"
 
 quiet pvesm set san --saferemove 1 && quiet qm destroy 100
 same "$? $(volumes) $(n grep -c -a -e mine -e image "$pv" | head -n 1)" "0  0" "saferemove still wipes the disks of a destroyed VM"

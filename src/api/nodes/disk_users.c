@@ -417,7 +417,7 @@ disk_users_adopt(ApiCall *call, const DiskPool *pool, GError **error)
         return set != NULL;
     }
     const QSection *section = storage_set_section(set, pool->name, NULL);
-    return !is_storage_for(pool, section) || !storage_takes_mark(section)
+    return !is_storage_for(pool, section) || !storage_has_identity(storage)
            || storage_adopt(storage, api_cfs(call, NULL), true, error);
 }
 

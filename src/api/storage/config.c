@@ -429,7 +429,8 @@ try_storage(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, GError **erro
     }
     return (!g_hash_table_contains(args->keys, "base")
             || create_group(call, storage, g_hash_table_lookup(args->keys, "vgname"), error))
-           && storage_activate(storage, error);
+           && storage_activate(storage, error)
+           && (!storage_has_identity(storage) || storage_adopt(storage, cfs, true, error));
 }
 
 static JsonNode *

@@ -258,6 +258,20 @@ storage_media_judge(JsonObject *entry, const char *node, const MediumFacts *fact
                           : judge_first(q_json_bool(entry, "added", false), &peers, facts);
 }
 
+MediumVerdict
+storage_media_judge_pool(JsonObject *entry, const char *node, const MediumFacts *facts)
+{
+    const char *expected = field_of(entry, node, "id");
+
+    if (strcmp(expected, facts->id) == 0) {
+        return MEDIUM_EXPECTED;
+    }
+    return *expected == '\0' || !facts->has_volumes
+                   || (facts->is_shared && find_peers(entry, node, facts->id).have_this_mark)
+               ? MEDIUM_NEW
+               : MEDIUM_OTHER;
+}
+
 bool
 medium_verdict_refuses(MediumVerdict verdict)
 {

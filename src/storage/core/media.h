@@ -67,6 +67,11 @@ typedef enum : unsigned char {
                                              const MediumFacts *facts);
 [[nodiscard]] MediumVerdict storage_media_judge(JsonObject *entry, const char *node,
                                                 const MediumFacts *facts);
+/** storage_media_judge_pool: for a ZFS pool or volume group, whose own ID is its mark. An empty one
+ *  is new: unlike an empty mount point, somebody has created it. Of @facts it reads id, has_volumes
+ *  and is_shared. */
+[[nodiscard]] MediumVerdict storage_media_judge_pool(JsonObject *entry, const char *node,
+                                                     const MediumFacts *facts);
 [[nodiscard]] bool medium_verdict_refuses(MediumVerdict verdict);
 const char *medium_verdict_name(MediumVerdict verdict); /* "unmounted" */
 MediumVerdict medium_verdict_parse(const char *name);   /* an unknown name: MEDIUM_EXPECTED */

@@ -92,6 +92,29 @@ has_row(const char *text, const char *id, const char *node)
     return storage_media_row(entry, node) != nullptr;
 }
 
+static MediumVerdict
+judge_pool(const char *text, MediumFacts facts)
+{
+    g_autoptr(JsonObject) entry = storage_media_entry(text, "s");
+
+    return storage_media_judge_pool(entry, "a", &facts);
+}
+
+static void
+test_pools(void)
+{
+    const char *both = ADDED(ROW("a", "1", "") "," ROW("b", "2", ""));
+
+    g_assert_cmpint(judge_pool("", (MediumFacts){ "1", .has_volumes = true }), ==, MEDIUM_NEW);
+    g_assert_cmpint(judge_pool(both, (MediumFacts){ "1" }), ==, MEDIUM_EXPECTED);
+    g_assert_cmpint(judge_pool(both, (MediumFacts){ "3" }), ==, MEDIUM_NEW);
+    g_assert_cmpint(judge_pool(both, (MediumFacts){ "2", .has_volumes = true }), ==, MEDIUM_OTHER);
+    g_assert_cmpint(judge_pool(both, (MediumFacts){ "2", .has_volumes = true, .is_shared = true }),
+                    ==, MEDIUM_NEW);
+    g_assert_cmpint(judge_pool(both, (MediumFacts){ "3", .has_volumes = true, .is_shared = true }),
+                    ==, MEDIUM_OTHER);
+}
+
 static void
 test_changes(void)
 {
@@ -113,6 +136,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, nullptr);
     g_test_add_func("/storage/media/verdicts", test_verdicts);
     g_test_add_func("/storage/media/pairs", test_pairs);
+    g_test_add_func("/storage/media/pools", test_pools);
     g_test_add_func("/storage/media/changes", test_changes);
     return g_test_run();
 }
