@@ -11,6 +11,7 @@
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
 #include "guest/qemu/process.h"
+#include "guest/qemu/qmp_fdsets.h"
 #include "sys/file.h"
 
 #define UNIX_URI "unix:"
@@ -19,9 +20,6 @@
 /* These can close a block node, and these report file names. */
 #define CLOSING "blockdev-del block-job-dismiss"
 #define REPORTING "query-block query-named-block-nodes human-monitor-command"
-
-/* Before version 9.1, a paused QEMU lists a removed fdset until the VM runs again. */
-enum { REMOVALS_MAX = 64 };
 
 typedef struct {
     Passing passing; /* first */
@@ -128,108 +126,6 @@ add_node(Passing *passing, JsonObject *node, GError **error)
         exchange((Request *)passing, "blockdev-add", json_object_ref(node), error);
 
     return added != NULL;
-}
-
-static void
-remove_fdset(const Request *request, int64_t id)
-{
-    g_autoptr(JsonNode) removed =
-        exchange(request, "remove-fd", q_json_with_int("fdset-id", id), NULL);
-}
-
-static JsonObject *
-row_at(JsonArray *rows, guint index)
-{
-    JsonNode *row = rows != NULL && index < json_array_get_length(rows)
-                        ? json_array_get_element(rows, index)
-                        : NULL;
-
-    return row != NULL && JSON_NODE_HOLDS_OBJECT(row) ? json_node_get_object(row) : NULL;
-}
-
-/* Returns: (transfer full): the ID of each fdset, as a string -> its label */
-static GHashTable *
-query_labels(const Request *request, GError **error)
-{
-    g_autoptr(JsonNode) response = exchange(request, "query-fdsets", NULL, error);
-    JsonObject *set;
-
-    if (response == NULL) {
-        return NULL;
-    }
-    GHashTable *labels = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    for (guint i = 0; (set = row_at(q_json_rows(response), i)) != NULL; i++) {
-        JsonObject *first = row_at(q_json_array(set, "fds"), 0);
-
-        if (first != NULL) {
-            g_hash_table_insert(
-                labels, g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(set, "fdset-id", -1)),
-                g_strdup(q_json_string(first, "opaque", "")));
-        }
-    }
-    return labels;
-}
-
-static bool
-has_node(JsonArray *nodes, const char *name)
-{
-    JsonObject *node;
-
-    for (guint i = 0; (node = row_at(nodes, i)) != NULL; i++) {
-        if (strcmp(q_json_string(node, "name", ""), name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int
-compare_descending(gconstpointer a, gconstpointer b)
-{
-    int64_t x = g_ascii_strtoll(a, NULL, 10), y = g_ascii_strtoll(b, NULL, 10);
-
-    return (x < y) - (x > y);
-}
-
-/* QEMU refuses to delete one that is still in use. */
-static void
-remove_unused_bases(const Request *request, JsonArray *nodes)
-{
-    JsonObject *node;
-
-    for (guint i = 0; (node = row_at(nodes, i)) != NULL; i++) {
-        const char *name = q_json_string(node, "name", "");
-
-        if (q_matches(PASSING_BASE "[0-9a-f]{16}", name)) {
-            g_autoptr(JsonNode) removed =
-                exchange(request, "blockdev-del", q_json_with_string("node-name", name), NULL);
-        }
-    }
-}
-
-/* An fdset stays as long as its node, which may reopen the file. Afterwards it would keep a device
- * busy, or the space of a deleted file. This query of the graph waits for no storage. */
-static void
-remove_unused_fdsets(const Request *request)
-{
-    g_autoptr(JsonNode) graph = exchange(request, "x-debug-query-block-graph", NULL, NULL);
-    JsonArray *nodes = graph != NULL && JSON_NODE_HOLDS_OBJECT(graph)
-                           ? q_json_array(json_node_get_object(graph), "nodes")
-                           : NULL;
-    g_autoptr(GHashTable) labels = nodes != NULL ? query_labels(request, NULL) : NULL;
-    g_autoptr(GList) ids =
-        labels != NULL ? g_list_sort(g_hash_table_get_keys(labels), compare_descending) : NULL;
-    int removals = 0;
-
-    remove_unused_bases(request, nodes);
-    for (GList *id = ids; id != NULL && removals < REMOVALS_MAX; id = id->next) {
-        g_autofree char *node = passing_label_node(g_hash_table_lookup(labels, id->data));
-
-        if (node != NULL && !has_node(nodes, node)) {
-            remove_fdset(request, g_ascii_strtoll(id->data, NULL, 10));
-            removals++;
-        }
-    }
 }
 
 /* ------------------------------------------------------------------ an unconfined QEMU */
@@ -485,7 +381,7 @@ static void
 roll_back(const Request *request)
 {
     for (guint i = 0; i < request->fdsets->len; i++) {
-        remove_fdset(request, g_array_index(request->fdsets, int64_t, i));
+        qmp_fdsets_remove(request->qmp, request->limit, g_array_index(request->fdsets, int64_t, i));
     }
     close_descriptors(request);
     if (request->bound != NULL) {
@@ -493,50 +389,7 @@ roll_back(const Request *request)
     }
 }
 
-/* ------------------------------------------------------------------ responses */
-
-static void
-restore_paths(JsonNode *node, GHashTable *labels)
-{
-    if (JSON_NODE_HOLDS_VALUE(node) && json_node_get_value_type(node) == G_TYPE_STRING) {
-        g_autofree char *text = passing_restore_paths(json_node_get_string(node), labels);
-
-        json_node_set_string(node, text);
-        return;
-    }
-    g_autoptr(GList) children =
-        JSON_NODE_HOLDS_OBJECT(node)  ? json_object_get_values(json_node_get_object(node))
-        : JSON_NODE_HOLDS_ARRAY(node) ? json_array_get_elements(json_node_get_array(node))
-                                      : NULL;
-    for (GList *child = children; child != NULL; child = child->next) {
-        restore_paths(child->data, labels);
-    }
-}
-
-static bool
-restore_response(const Request *request, JsonNode *response, GError **error)
-{
-    g_autoptr(GHashTable) labels = query_labels(request, error);
-
-    if (labels != NULL) {
-        restore_paths(response, labels);
-    }
-    return labels != NULL;
-}
-
-static void
-restore_message(const Request *request, GError *failure)
-{
-    g_autoptr(GHashTable) labels =
-        strstr(q_error_quote(failure), PASSING_FDSET) != NULL ? query_labels(request, NULL) : NULL;
-
-    if (labels != NULL) {
-        char *message = passing_restore_paths(failure->message, labels);
-
-        g_free(failure->message);
-        failure->message = message;
-    }
-}
+/* ------------------------------------------------------------------ the whole request */
 
 JsonNode *
 confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *command,
@@ -570,21 +423,21 @@ confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *comm
         return NULL;
     }
     if (response == NULL) {
-        restore_message(&request, failure);
+        qmp_fdsets_restore_message(qmp, limit, failure);
         roll_back(&request);
     } else if (request.has_memory) {
         close_descriptors(&request);
     }
     /* Also after a failure: an interrupted predecessor may have closed the node. */
     if (q_is_word_of(CLOSING, command)) {
-        remove_unused_fdsets(&request);
+        qmp_fdsets_remove_unused(qmp, limit);
     }
     if (response == NULL) {
         q_propagate_error(error, &failure);
         return NULL;
     }
-    bool done =
-        publish_socket(&request, error) && save_dump(&request, error)
-        && (!q_is_word_of(REPORTING, command) || restore_response(&request, response, error));
+    bool done = publish_socket(&request, error) && save_dump(&request, error)
+                && (!q_is_word_of(REPORTING, command)
+                    || qmp_fdsets_restore_response(qmp, limit, response, error));
     return done ? g_steal_pointer(&response) : NULL;
 }
