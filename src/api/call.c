@@ -801,6 +801,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         api_hidden_vms_remove(
             &call, priv.args->texts,
             (ApiResponseParts){ &answer, &priv.text, &priv.caution, &priv.statements }, error);
+        api_hidden_vms_filter_error(&call, raw, error != NULL ? *error : NULL);
         api_error_normalize(error != NULL ? *error : NULL);
     }
     if (extra != NULL && extra->upid == NULL && answer != NULL && method->returns == API_UPID

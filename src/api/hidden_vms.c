@@ -144,6 +144,26 @@ api_hidden_vms_remove(ApiCall *call, GHashTable *arguments, ApiResponseParts par
     }
 }
 
+static void
+show_named(JsonObject *parameters, const char *name, JsonNode *value, gpointer filter)
+{
+    vm_filter_show_named(filter, name, value);
+}
+
+void
+api_hidden_vms_filter_error(ApiCall *call, JsonObject *parameters, GError *error)
+{
+    g_autoptr(VmFilter) filter = error != nullptr ? api_vm_filter(call) : nullptr;
+
+    if (filter == nullptr) {
+        return;
+    }
+    if (parameters != nullptr) {
+        json_object_foreach_member(parameters, show_named, filter);
+    }
+    vm_filter_error(filter, error);
+}
+
 bool
 api_hidden_vms_check_kept(ApiCall *call, const char *key, const char *before, const char *after,
                           GError **error)

@@ -28,6 +28,10 @@ typedef struct {
 void api_hidden_vms_remove(ApiCall *call, GHashTable *arguments, ApiResponseParts parts,
                            GError **error);
 
+/** api_hidden_vms_filter_error: @error (nullable) keeps only those hidden VMs that the request's
+ *  @parameters (nullable) name. This applies to every method. */
+void api_hidden_vms_filter_error(ApiCall *call, JsonObject *parameters, GError *error);
+
 /**
  * api_hidden_vms_check_kept:
  * @before, @after: (nullable): the stored list of VMs in the option @key, and its replacement

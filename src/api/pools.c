@@ -3,7 +3,6 @@
 #include "api/access/access_priv.h"
 #include "api/qemu/qemu_priv.h"
 #include "access/users.h"
-#include "base/plural.h"
 #include "base/sorted.h"
 #include "guest/config/file.h"
 
@@ -244,11 +243,9 @@ remove_pool(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
         return false;
     }
     if (g_hash_table_size(pool->vms) + g_hash_table_size(pool->storages) > 0) {
-        return api_status(
-            error, Q_ERROR_BUSY, 500, "pool '%s' is not empty: remove its %u %s and %u %s first",
-            args->poolid, g_hash_table_size(pool->vms),
-            q_plural(g_hash_table_size(pool->vms), "VM", "VMs"), g_hash_table_size(pool->storages),
-            q_plural(g_hash_table_size(pool->storages), "storage", "storages"));
+        return api_status(error, Q_ERROR_BUSY, 500,
+                          "pool '%s' is not empty: remove its VMs and storages first",
+                          args->poolid);
     }
     for (guint i = 0; i < names->len; i++) {
         if (g_str_has_prefix(names->pdata[i], below)) {

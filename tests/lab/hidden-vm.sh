@@ -51,6 +51,22 @@ is "$(api /cluster/ha/what-if -H "$ada" -d maintenance=node1)" "*$hidden*" "a pr
 api /cluster/ha/what-if -H "$eve" -d maintenance=node1 | names_only_open; ok "but not to her"
 is "$(api "/cluster/ha/resources/vm:$hidden" -X PUT -H "$eve" -d state=stopped)" "*Permission check failed*" "she cannot change its HA resource"
 
+# --- errors and counts
+spare=shared:$open/vm-$open-spare.raw unsaved=7654322
+n sh -ec "pvesm alloc shared $open vm-$open-spare.raw 1M; qm create $unsaved --memory 32 --scsi0 $spare; qm create 4243 --memory 32
+    pveum acl modify /vms/$unsaved --users eve@pve --roles NoAccess"
+free() { api "/nodes/node1/storage/shared/content/${spare//\//%2F}" -X DELETE -H "$1" -d delay=30 -G -i; }
+is "$(free "$ada")" "HTTP* 500 *$unsaved*" "an error names the VM that uses a volume"
+refusal=$(free "$eve"); is "$refusal" "HTTP* 500 *" "she gets the error too"
+isnt "$refusal" "*$unsaved*" "but without that VM"
+uncovered() { curl -ks -m 30 "$url/metrics" -H "$1" | sed -n 's/^pve_not_backed_up_total.* //p'; }
+n pvesh delete /cluster/backup/rest
+soon 30 2 "two VMs have no backup job" uncovered "$ada"
+same "$(uncovered "$eve")" 1 "of which one counts for her"
+api /cluster/doctor -H "$eve" | holds ".data | (tostring | contains(\"4243\") and (contains(\"$unsaved\") | not))
+    and .faults + .warnings == (.findings | length) and (.verdict | .faults + .warnings + .unknown + .accepted == (.findings | length))"
+ok "the doctor names and counts only what she may see"
+
 # --- a list that she has read is not written back without the VM
 is "$(api /cluster/backup/both -X PUT -H "$eve" -d vmid=$open)" "*Permission check failed*" "a backup job keeps the VM"
 is "$(api /cluster/ha/rules/both -X PUT -H "$eve" -d type=node-affinity -d resources=vm:$open)" "*Permission check failed*" "so does a rule"

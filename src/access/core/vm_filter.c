@@ -1,6 +1,7 @@
 #include "access/core/vm_filter.h"
 #include <string.h>
 #include "access/core/user_index.h"
+#include "base/error.h"
 #include "base/property_string.h"
 #include "base/section_config.h"
 
@@ -28,6 +29,7 @@ static const char mention_pattern[] =
     "(?<![a-z0-9])(?|"
     "(?:vm|ct)(?::|: | )(" ID_LIST ")(?! ?(?:%|[kmgt]i?b))"
     "|(?:vms|guests?|template|vmid) '?(" ID_LIST ")(?! ?(?:%|[kmgt]i?b))"
+    "|vms[^:\\n]*: (" ID_LIST ")(?: and \\d+ more)?$"
     "|(?:vmid|newid|guest|sid|vms|exclude|resources?|depends)=(\\[[^]]*\\]|\"[^\"]*\"|" ID_LIST ")"
     "|(?:qm|ha-manager|pvesr|vzdump)(?: [a-z][a-z-]*){0,2} (" ID_LIST ")"
     "|(?:qemu|lxc|vms|ha/resources)/(" ID ")"
@@ -207,17 +209,109 @@ keep_parts(VmFilter *filter, const char *key, char **parts, const char *separato
     return g_strjoinv(separator, (char **)kept->pdata);
 }
 
+/* The total counts the lines before it. The findings that the other metric counts are not here. */
+static void
+recount_metrics(VmFilter *filter, char **lines)
+{
+    int uncovered = 0;
+
+    for (char **line = lines; *line != nullptr; line++) {
+        uncovered += g_str_has_prefix(*line, "pve_not_backed_up_info{")
+                     && vm_filter_find(filter, "", *line) == 0;
+    }
+    for (char **line = lines; *line != nullptr; line++) {
+        g_autofree char *old = *line;
+        const char *value = strrchr(old, ' ');
+
+        *line = value != nullptr && g_str_has_prefix(old, "pve_not_backed_up_total{")
+                    ? g_strdup_printf("%.*s %d", (int)(value - old), old, uncovered)
+                : g_str_has_prefix(old, "quorate_verdict_findings{") ? g_strdup("")
+                                                                     : g_steal_pointer(&old);
+    }
+}
+
 char *
 vm_filter_lines(VmFilter *filter, const char *text)
 {
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
 
+    recount_metrics(filter, lines);
     return keep_parts(filter, "", lines, "\n");
+}
+
+/* ------------------------------------------------------------------ errors */
+
+void
+vm_filter_show_named(VmFilter *filter, const char *key, JsonNode *value)
+{
+    if (JSON_NODE_HOLDS_ARRAY(value)) {
+        for (guint i = 0; i < json_array_get_length(json_node_get_array(value)); i++) {
+            vm_filter_show_named(filter, key,
+                                 json_array_get_element(json_node_get_array(value), i));
+        }
+        return;
+    }
+    g_autofree char *text = q_json_text(value, Q_JSON_COMPACT);
+    const char *plain = JSON_NODE_HOLDS_VALUE(value) ? json_node_get_string(value) : nullptr;
+    const char *kind = q_is_word_of("newid target-vmid", key) ? "vmid" : key;
+
+    for (uint32_t vmid; !q_is_word_of(VERBATIM_KEYS, key)
+                        && (vmid = vm_filter_find(filter, kind, plain ?: text)) != 0;) {
+        vm_filter_show(filter, vmid);
+    }
+}
+
+/* @text: (inout) */
+static void
+withhold_lines(VmFilter *filter, char **text)
+{
+    g_auto(GStrv) lines = g_strsplit(*text, "\n", -1);
+
+    for (char **line = lines; *line != nullptr; line++) {
+        g_autofree char *old = *line;
+
+        /* Clients recognize a missing privilege by these words. */
+        *line = vm_filter_find(filter, "", old) == 0 ? g_steal_pointer(&old)
+                : g_str_has_prefix(old, "Permission check failed")
+                    ? g_strdup("Permission check failed. " VM_FILTER_WITHHELD)
+                    : g_strdup(VM_FILTER_WITHHELD);
+    }
+    g_free(*text);
+    *text = g_strjoinv("\n", lines);
+}
+
+void
+vm_filter_error(VmFilter *filter, GError *error)
+{
+    const GPtrArray *blames = q_error_blames(error);
+
+    withhold_lines(filter, &error->message);
+    for (guint i = 1; blames != nullptr && i < blames->len; i += 2) {
+        withhold_lines(filter, (char **)&blames->pdata[i]);
+    }
 }
 
 /* ------------------------------------------------------------------ JSON */
 
 static JsonNode *filter_node(VmFilter *filter, const char *key, JsonNode *node);
+
+/* Returns: (transfer full) (nullable): what is left of "VMs that …: 100, 101 and 3 more", which may
+ * be ""; nullptr for another text */
+static char *
+filter_vm_list(VmFilter *filter, const char *text)
+{
+    g_auto(GStrv) pieces = g_regex_split_simple(
+        "\\A(.*VMs[^:\\n]*: )(" ID "(?:, " ID ")*)( and \\d+ more|)\\z", text, 0, 0);
+
+    if (g_strv_length(pieces) < 4 || vm_filter_find(filter, "", pieces[1]) != 0) {
+        return nullptr;
+    }
+    g_auto(GStrv) ids = g_strsplit(pieces[2], ", ", -1);
+    g_autofree char *rest = keep_parts(filter, "vmid", ids, ", ");
+    const char *more = *pieces[3] == '\0' ? "" : *rest != '\0' ? " and others" : "others";
+    return *rest != '\0' || *more != '\0' ? g_strconcat(pieces[1], rest, more, nullptr)
+                                          : g_strdup("");
+}
 
 /* Returns: (transfer full) (nullable): nullptr if nothing is left of @node */
 static JsonNode *
@@ -260,17 +354,99 @@ filter_array(VmFilter *filter, const char *key, JsonArray *array)
     return q_json_node_array(kept);
 }
 
+/* As in the task's log, only NoAccess hides a VM from its result. */
+static JsonNode *
+filter_own_task(const VmFilter *filter, JsonObject *task, uint32_t vmid)
+{
+    VmFilter own = { filter->users, filter->subject, true, g_hash_table_new(nullptr, nullptr) };
+    JsonObject *kept = json_object_new();
+    JsonObjectIter iter;
+    const char *name;
+    JsonNode *member;
+
+    vm_filter_show(&own, vmid);
+    json_object_iter_init_ordered(&iter, task);
+    while (json_object_iter_next_ordered(&iter, &name, &member)) {
+        bool is_withheld = q_is_word_of("status exitstatus", name)
+                           && vm_filter_find(&own, "", q_json_string(task, name, "")) != 0;
+
+        json_object_set_member(kept, name,
+                               is_withheld ? q_json_node_string(VM_FILTER_WITHHELD)
+                                           : json_node_copy(member));
+    }
+    g_hash_table_unref(own.hidden);
+    return q_json_node_object(kept);
+}
+
+/* The verdict's level stays, because it must not read as safe while a hidden VM is in trouble. */
+static void
+recount_findings(JsonObject *result, JsonArray *findings)
+{
+    static const char *const counts[][2] = { { "faults", "fault" },
+                                             { "warnings", "warning" },
+                                             { "unknown", "unknown" },
+                                             { "accepted", "accepted" } };
+    int64_t accepted = q_json_int(result, "accepted", 0);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(counts); i++) {
+        int64_t count = 0;
+
+        for (guint k = 0; k < json_array_get_length(findings); k++) {
+            JsonObject *finding = json_array_get_object_element(findings, k);
+            const char *group = json_object_has_member(finding, "accepted")
+                                    ? "accepted"
+                                    : q_json_string(finding, "severity", "");
+
+            count += strcmp(group, counts[i][1]) == 0 ? 1 + q_json_int(finding, "more", 0) : 0;
+        }
+        if (json_object_has_member(result, counts[i][0])) {
+            json_object_set_int_member(result, counts[i][0], count);
+        }
+    }
+    if (accepted != q_json_int(result, "accepted", 0)
+        && strcmp(q_json_string(result, "level", ""), "safe") == 0) {
+        json_object_set_string_member(result, "text", "Safe, apart from accepted risks");
+    }
+}
+
+/* A count follows the list beside it. Without one it is left out. */
+static void
+correct_counts(JsonObject *object)
+{
+    static const struct {
+        const char *mark, *count; /* an object with the first member loses the second */
+    } unlisted[] = { { "last-run", "pending" },
+                     { "services_after", "services" },
+                     { "services_after", "services_after" } };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(unlisted); i++) {
+        if (json_object_has_member(object, unlisted[i].mark)) {
+            json_object_remove_member(object, unlisted[i].count);
+        }
+    }
+    if (json_object_has_member(object, "faults") && q_json_array(object, "findings") != nullptr) {
+        recount_findings(object, q_json_array(object, "findings"));
+    }
+}
+
 static JsonNode *
 filter_object(VmFilter *filter, const char *key, JsonObject *object)
 {
     const char *upid = q_json_string(object, "upid", nullptr);
+    const char *text = q_json_string(object, "text", nullptr);
+    g_autofree char *list =
+        text != nullptr && strstr(text, "VMs") != nullptr ? filter_vm_list(filter, text) : nullptr;
+    uint32_t vmid;
     g_autoptr(JsonObject) kept = json_object_new();
     JsonObjectIter iter;
     const char *name;
     JsonNode *member;
 
-    if (upid != nullptr && vm_filter_is_own_task(filter, upid, nullptr)) {
-        return q_json_node_object(json_object_ref(object));
+    if (upid != nullptr && vm_filter_is_own_task(filter, upid, &vmid)) {
+        return filter_own_task(filter, object, vmid);
+    }
+    if (list != nullptr && *list == '\0') {
+        return nullptr;
     }
     json_object_iter_init_ordered(&iter, object);
     while (json_object_iter_next_ordered(&iter, &name, &member)) {
@@ -288,6 +464,10 @@ filter_object(VmFilter *filter, const char *key, JsonObject *object)
             json_object_set_string_member(kept, name, VM_FILTER_WITHHELD);
         }
     }
+    if (list != nullptr) {
+        json_object_set_string_member(kept, "text", list);
+    }
+    correct_counts(kept);
     return q_json_node_object(g_steal_pointer(&kept));
 }
 

@@ -27,14 +27,22 @@ void vm_filter_show(VmFilter *filter, uint32_t vmid); /* whatever its permission
  *  Returns: the first hidden VM that @text names, or 0 */
 uint32_t vm_filter_find(VmFilter *filter, const char *key, const char *text);
 
-/** vm_filter_lines: Returns: (transfer full): @text without the lines that name a hidden VM */
+/** vm_filter_lines: Returns: (transfer full): @text without the lines that name a hidden VM.
+ *  Metrics that count VMs or findings are corrected, or left out. */
 char *vm_filter_lines(VmFilter *filter, const char *text);
+
+/** vm_filter_show_named: vm_filter_show() for the VMs that the parameter @key names */
+void vm_filter_show_named(VmFilter *filter, const char *key, JsonNode *value);
+
+/** vm_filter_error: each line of @error that names a hidden VM becomes VM_FILTER_WITHHELD. */
+void vm_filter_error(VmFilter *filter, GError *error);
 
 /**
  * vm_filter_json:
  *
  * Leaves out the objects that belong to a hidden VM, and its entries in lists. Other text that
- * names it becomes VM_FILTER_WITHHELD. Rows of the user's own tasks stay.
+ * names it becomes VM_FILTER_WITHHELD. Rows of the user's own tasks stay. Counts of VMs and
+ * findings are corrected, or left out.
  *
  * Returns: (transfer full) (nullable): a copy of @node; nullptr if all of it belongs to a hidden VM
  */

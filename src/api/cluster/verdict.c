@@ -8,7 +8,7 @@
 
 enum { LISTED_MAX = 20, REASON_CHARS_MAX = 200, SELECTOR_CHARS_MAX = 64 };
 
-/* The level and the counts still include them. */
+/* Before the list is shortened. The level still includes them. */
 static void
 hide_other_vms(ApiCall *call, JsonArray *findings)
 {

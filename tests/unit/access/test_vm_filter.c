@@ -1,4 +1,5 @@
 #include "access/core/vm_filter.h"
+#include "base/error.h"
 
 static const char users_text[] =
     "user:all@pve:1:0::::::\nuser:eve@pve:1:0::::::\nuser:bob@pve:1:0::::::\n"
@@ -77,6 +78,13 @@ test_json(void)
         { "{'guests':{'100':1,'101':1},'vm:100':{},'100':1}", "{'100':1,'guests':{'101':1}}" },
         { "{'why':'vm:100 is there','command':'qm stop 100'}", "{'why':'" VM_FILTER_WITHHELD "'}" },
         { "{'name':'vm-100-disk','comment':'like VM 100'}", "{'comment':'like VM 100','name':'vm-100-disk'}" },
+        { "[{'text':'VMs without a job: 100, 101'},{'text':'Idle VMs: 100'},{'text':'Idle VMs: 101 and 2 more'}]",
+          "[{'text':'VMs without a job: 101'},{'text':'Idle VMs: 101 and others'}]" },
+        { "{'faults':3,'warnings':1,'findings':[{'severity':'fault','more':1},{'severity':'fault','vmid':100}]}",
+          "{'faults':2,'findings':[{'more':1,'severity':'fault'}],'warnings':0}" },
+        { "[{'last-run':1,'pending':2},{'services':1,'services_after':2},{'pending':2}]", "[{'last-run':1},{},{'pending':2}]" },
+        { "{'upid':'UPID:n:1:2:3:qmstart:101:eve@pve:','status':'VM 100 has it'}",
+          "{'status':'" VM_FILTER_WITHHELD "','upid':'UPID:n:1:2:3:qmstart:101:eve@pve:'}" },
         { "['1\\nqemu/100 1\\nqemu/101 1']", "['1\\nqemu/101 1']" },
         { "[{'upid':'UPID:n:1:2:3:qmstop:100:eve@pve!ci:'},{'upid':'UPID:n:1:2:3:qmstop:100:bob@pve:'}]",
           "[{'upid':'UPID:n:1:2:3:qmstop:100:eve@pve!ci:'}]" },
@@ -96,6 +104,25 @@ test_json(void)
     }
 }
 
+static void
+test_error(void)
+{
+    g_autoptr(UserCfg) users = user_cfg_parse(users_text);
+    g_autoptr(VmFilter) filter = vm_filter_new(users, "sys@pve");
+    g_autoptr(JsonNode) named = q_json_node_string("101"), comment = q_json_node_string("VM 100");
+    g_autoptr(GError) error = nullptr, blame = nullptr;
+
+    vm_filter_show_named(filter, "newid", named);
+    vm_filter_show_named(filter, "comment", comment);
+    q_set_error(&error, Q_ERROR_BUSY, "VM 101 is locked\nVM 100 has the volume");
+    vm_filter_error(filter, error);
+    g_assert_error(error, Q_ERROR, Q_ERROR_BUSY);
+    g_assert_cmpstr(error->message, ==, "VM 101 is locked\n" VM_FILTER_WITHHELD);
+    q_error_blame(&blame, "scsi0", "it belongs to VM 100");
+    vm_filter_error(filter, blame);
+    g_assert_cmpstr(q_error_blames(blame)->pdata[1], ==, VM_FILTER_WITHHELD);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -103,5 +130,6 @@ main(int argc, char **argv)
     g_test_add_func("/vm-filter/permissions", test_permissions);
     g_test_add_func("/vm-filter/text", test_text);
     g_test_add_func("/vm-filter/json", test_json);
+    g_test_add_func("/vm-filter/error", test_error);
     return g_test_run();
 }

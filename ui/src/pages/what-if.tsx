@@ -44,8 +44,8 @@ export interface Plan {
     nodes: {
         node: string;
         state: string;
-        services: number;
-        services_after: number;
+        services?: number;
+        services_after?: number;
         memory: number;
         memory_after: number;
         max_memory?: number;
@@ -237,8 +237,8 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                             title: t('VMs under HA'),
                             width: '10rem',
                             numeric: true,
-                            value: (row) => row.services_after,
-                            cell: (row) => `${row.services} → ${row.services_after}`,
+                            value: (row) => row.services_after ?? 0,
+                            cell: (row) => (row.services === undefined ? '' : `${row.services} → ${row.services_after ?? 0}`),
                         },
                         {
                             key: 'memory',
