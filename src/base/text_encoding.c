@@ -65,6 +65,45 @@ q_text_decode(const char *path, const void *data, size_t size, GError **error)
     return nullptr;
 }
 
+GBytes *
+q_text_keep_bytes(GBytes *stored, const char *edited)
+{
+    gsize size;
+    const char *data = g_bytes_get_data(stored, &size);
+
+    if (!q_text_is_readable(data, size)) {
+        return nullptr;
+    }
+    g_autofree char *bytes = g_strndup(data, size);
+    g_auto(GStrv) old = g_strsplit(q_text_skip_mark(bytes), "\n", -1);
+    g_auto(GStrv) lines = g_strsplit(edited, "\n", -1);
+    /* A line as it was read -> as it is stored; nullptr if different lines were read alike. */
+    g_autoptr(GHashTable) originals =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
+
+    for (char **line = old; *line != nullptr; line++) {
+        char *read = g_strstrip(q_text_from(*line, strlen(*line)));
+        bool is_ambiguous = g_hash_table_contains(originals, read)
+                            && g_strcmp0(g_hash_table_lookup(originals, read), *line) != 0;
+
+        g_hash_table_insert(originals, read, is_ambiguous ? nullptr : *line);
+    }
+    for (char **line = lines; *line != nullptr; line++) {
+        /* A description escapes the character. */
+        if (strstr(*line, "\ufffd") == nullptr && strstr(*line, "%EF%BF%BD") == nullptr) {
+            continue;
+        }
+        const char *original = g_hash_table_lookup(originals, g_strstrip(*line));
+        if (original == nullptr) {
+            return nullptr;
+        }
+        g_free(*line);
+        *line = g_strdup(original);
+    }
+    char *text = g_strjoinv("\n", lines);
+    return g_bytes_new_take(text, strlen(text));
+}
+
 /* ------------------------------------------------------------------ stored data */
 
 char *

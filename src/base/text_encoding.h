@@ -25,3 +25,13 @@ GBytes *q_text_convert_file(const char *name, GBytes *content);
 
 /** q_text_is_password_file: a server gets the bytes of the file @name, whatever their encoding */
 [[nodiscard]] bool q_text_is_password_file(const char *name, const void *data, size_t size);
+
+/**
+ * q_text_keep_bytes:
+ * @stored: a file that is not UTF-8
+ * @edited: a change of the text that q_text_from() made of it
+ *
+ * Returns: (transfer full) (nullable): @edited, with the lines of @stored in place of those that
+ *   have U+FFFD. NULL if such a line has changed, so that its bytes would be lost.
+ */
+GBytes *q_text_keep_bytes(GBytes *stored, const char *edited);

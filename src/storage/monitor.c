@@ -20,6 +20,7 @@
 
 enum {
     TICK_MS = 250,
+    REREAD_MS = 2000,
     TELL_EVERY_MS = 30000,        /* free space; a change of state is told at once */
     WRITE_EVERY_MS = 30000,       /* a probe that writes */
     DISK_WRITE_EVERY_MS = 300000, /* the same on a local disk that works */
@@ -68,6 +69,7 @@ struct StorageMonitor {
     /* storage.cfg is read first, so the media are never older than the storages. */
     char *config, *media;
     uint64_t config_version, media_version;
+    int64_t reread_ms; /* when storage.cfg is read again, while it is in another encoding; or 0 */
 };
 
 static void
@@ -511,6 +513,8 @@ look(Watched *watched, int64_t now_ms)
     }
 }
 
+static void on_connected(CfsClient *client, gpointer data);
+
 static gboolean
 on_tick(gpointer data)
 {
@@ -522,6 +526,10 @@ on_tick(gpointer data)
     int64_t gap_ms = monitor->tick_ms != 0 ? now_ms - monitor->tick_ms : 0;
 
     monitor->tick_ms = now_ms;
+    if (monitor->reread_ms != 0 && now_ms >= monitor->reread_ms) {
+        monitor->reread_ms = 0;
+        on_connected(monitor->cfs, monitor);
+    }
     g_hash_table_iter_init(&iter, monitor->watched);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         if (gap_ms > STALLED_MS) {
@@ -678,6 +686,9 @@ on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return;
     }
+    if (cfs_response_has_fault(ok)) {
+        monitor->reread_ms = q_clock_mono_ms() + REREAD_MS;
+    }
     if (ok != NULL && monitor->config != NULL && *monitor->config != '\0'
         && !cfs_response_is_readable(ok)) {
         return; /* the last good version stays */
@@ -691,10 +702,7 @@ on_config(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 static void
 on_change(CfsClient *client, JsonObject *message, gpointer data)
 {
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, "path", "storage.cfg");
-    cfs_client_send(client, "get", arguments, on_config, data);
+    cfs_client_send(client, "get", cfs_last_good_arguments("storage.cfg"), on_config, data);
 }
 
 static void

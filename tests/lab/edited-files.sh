@@ -70,8 +70,21 @@ on node1 qm start 402 2> /dev/null; ok "the VM starts with it"
 on node1 sh -c "$(remedy qm set 402 --cores 2)" && on node1 qm set 402 --cores 2 > /dev/null
 same "$(get /nodes/node1/qemu/402/config '.description | rtrimstr("\n")')" '"Büro"' "the printed command converts the file"
 
+on node1 sh -ec 'qm create 403 --memory 32 --scsi0 local:0.01,format=raw "$@"' - "${guest_idle[@]}" > /dev/null &&
+    on node1 sh -ec 'sed -i "1i #$0" /etc/pve/qemu-server/403.conf; printf "[PENDING]\ncores: 2\n" >> /etc/pve/qemu-server/403.conf; qm start 403' $'\xef\xbf\xbd'
+same "$(get '/nodes/node1/qemu/403/pending' '.[] | select(.key == "cores") | .value')" 2 "a valid file with U+FFFD starts with its pending changes"
+
+put /etc/pve/ha/resources.cfg '# B\xfcro\n\nvm: 401\n\tstate ignored\n\tcomment M\xfcller\n'
+on node1 ha-manager set 401 --max_restart 3 2> /dev/null &&
+    on node1 iconv -f WINDOWS-1252 -t UTF-8 -o /run/resources.cfg /etc/pve/ha/resources.cfg && on node1 cp /run/resources.cfg /etc/pve/ha
+is "$(on node1 cat /etc/pve/ha/resources.cfg)" "*Büro*Müller*max_restart 3*" "a change of another line keeps the bytes of comments"
+
+on node1 sh -ec 'qm stop 403; cp /etc/pve/storage.cfg /run/storage.cfg; printf "\ndir: b\374ro\n\tpath /var/lib/vz/b\374ro\n" >> /etc/pve/storage.cfg'
+is "$(on node1 qm start 403 2>&1) $(on node1 qm status 403)" "*storage.cfg*UTF-8*iconv*running" "a VM starts with the last good storage.cfg, and a warning"
+on node1 sh -ec 'cp /run/storage.cfg /etc/pve; qm stop 403; qm destroy 403' > /dev/null
+
 on node1 pveum user add ada@pve --password long-enough --firstname Jörg
-for case in "storage.cfg UTF-16 pvesm status" "user.cfg WINDOWS-1252 pveum user list" "ha/resources.cfg UTF-16 ha-manager config" \
+for case in "storage.cfg UTF-16 pvesm set local --bwlimit default=1" "user.cfg WINDOWS-1252 pveum user list" "ha/resources.cfg UTF-16 ha-manager config" \
     "nodes/node1/qemu-server/402.conf UTF-16LE qm config 402"; do
     read -r file encoding command <<< "$case"
     read -ra command <<< "$command"

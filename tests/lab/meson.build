@@ -63,7 +63,7 @@ more_lab_tests = [
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-objects', 'config-history-sync',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'many-vms', 'ha-many-resources',
-  'config-backup', 'config-mistakes',
+  'config-backup', 'config-mistakes', 'encoding-failover',
   'limited-users',
   'storage-identity', 'pool-identity',
   'verdict',

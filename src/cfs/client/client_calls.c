@@ -12,8 +12,10 @@ enum { MODIFY_TRIES = 20, LOG_WAIT_MS = 1000 };
 char *
 cfs_read(CfsClient *client, const char *path, uint64_t *version, size_t *length, GError **error)
 {
-    g_autoptr(JsonObject) ok =
-        cfs_client_call(client, "get", q_json_with_string("path", path), CFS_TIMEOUT_MS, error);
+    /* A caller that wants the version may write the file back. */
+    JsonObject *arguments = version == NULL && length == NULL ? cfs_last_good_arguments(path)
+                                                              : q_json_with_string("path", path);
+    g_autoptr(JsonObject) ok = cfs_client_call(client, "get", arguments, CFS_TIMEOUT_MS, error);
     g_autoptr(GBytes) bytes = ok != NULL ? cfs_json_bytes(ok, error) : NULL;
 
     if (bytes == NULL) {
@@ -25,6 +27,7 @@ cfs_read(CfsClient *client, const char *path, uint64_t *version, size_t *length,
         *version = q_json_int(ok, "version", 0);
     }
     if (length == NULL) {
+        cfs_response_has_fault(ok);
         return cfs_text_decode(path, data, size, error);
     }
     char *content = g_malloc(size + 1);

@@ -8,17 +8,12 @@
 
 constexpr size_t FILE_MAX_BYTES = 1024UL * 1024;
 
-void
-cfs_text_warn(const char *name, const void *data, size_t size)
+/* @fault: (transfer full). Daemons read a file again and again. */
+static void
+warn_once(char *fault)
 {
     static GMutex mutex;
-    static GHashTable *logged; /* daemons read a file again and again */
-    g_autofree char *path = g_build_filename(Q_PVE_DIR, name, nullptr);
-    char *fault = q_text_encoding_fault(path, data, size);
-
-    if (fault == nullptr) {
-        return;
-    }
+    static GHashTable *logged;
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&mutex);
     if (logged == nullptr) {
         logged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
@@ -26,6 +21,37 @@ cfs_text_warn(const char *name, const void *data, size_t size)
     if (g_hash_table_add(logged, fault)) {
         q_warn("%s", fault);
     }
+}
+
+void
+cfs_text_warn(const char *name, const void *data, size_t size)
+{
+    g_autofree char *path = g_build_filename(Q_PVE_DIR, name, nullptr);
+    char *fault = q_text_encoding_fault(path, data, size);
+
+    if (fault != nullptr) {
+        warn_once(fault);
+    }
+}
+
+JsonObject *
+cfs_last_good_arguments(const char *name)
+{
+    JsonObject *arguments = q_json_with_string("path", name);
+
+    json_object_set_boolean_member(arguments, "last_good", TRUE);
+    return arguments;
+}
+
+bool
+cfs_response_has_fault(JsonObject *ok)
+{
+    const char *fault = ok != nullptr ? q_json_string(ok, "fault", nullptr) : nullptr;
+
+    if (fault != nullptr && cfs_response_is_readable(ok)) {
+        warn_once(g_strconcat("the file's last good version applies, because ", fault, nullptr));
+    }
+    return fault != nullptr;
 }
 
 char *

@@ -15,3 +15,12 @@ char *cfs_read_mounted(const char *name, GError **error);
 
 /** cfs_response_is_readable: q_text_is_readable() for @ok, the response to a "get" */
 [[nodiscard]] bool cfs_response_is_readable(JsonObject *ok);
+
+/** cfs_last_good_arguments: (transfer full): for a "get" that accepts the last good version of a
+ *  file in another encoding (cfs/daemon/last_good.h). No update that is conditional on that version
+ *  succeeds. */
+JsonObject *cfs_last_good_arguments(const char *name);
+
+/** cfs_response_has_fault: whether @ok (nullable), the response to that, is about such a file. It
+ *  warns once. The history may still be arriving, so a daemon repeats the request. */
+bool cfs_response_has_fault(JsonObject *ok);

@@ -5,6 +5,7 @@
 #include "base/text_lines.h"
 #include "cfs/client/conversion.h"
 #include "cfs/host/history.h"
+#include "cfs/daemon/last_good.h"
 #include "cfs/daemon/ops_priv.h"
 #include "cfs/daemon/version_keeper.h"
 #include "cfs/host/secret.h"
@@ -112,8 +113,10 @@ op_get(CfsRequest *request, gpointer data)
 
         if (converted != NULL) {
             json_object_set_boolean_member(ok, "converted", TRUE);
+            cfs_request_ok(request, ok);
+        } else {
+            cfs_last_good_respond(daemon->history, request, entry, ok);
         }
-        cfs_request_ok(request, ok);
     }
 }
 

@@ -118,13 +118,14 @@ add_create(Build *build, JsonObject *change, GError **error)
     return true;
 }
 
-/* A reader has replaced the bytes that are not UTF-8 by U+FFFD, which a description escapes. */
+/* A reader has replaced the bytes that are not UTF-8 by U+FFFD, which a description escapes.
+ * @content: (inout): gets those bytes back */
 static bool
-check_no_loss(const Build *build, const char *path, GBytes *content, GError **error)
+keep_bytes(const Build *build, const char *path, GBytes **content, GError **error)
 {
     const TreeEntry *entry = tree_lookup(cfs_host_tree(build->host), path);
     gsize size;
-    const char *data = g_bytes_get_data(content, &size);
+    const char *data = g_bytes_get_data(*content, &size);
 
     if (entry == NULL || entry->type != TREE_FILE || size == 0
         || (memmem(data, size, "\xef\xbf\xbd", 3) == NULL
@@ -133,9 +134,15 @@ check_no_loss(const Build *build, const char *path, GBytes *content, GError **er
         return true;
     }
     g_autofree char *full = g_build_filename(Q_PVE_DIR, path, NULL);
+    g_autofree char *edited = g_strndup(data, size);
     data = g_bytes_get_data(entry->data, &size);
     g_autofree char *fault = q_text_encoding_fault(full, data, size);
-    return fault == NULL || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s", fault);
+    GBytes *kept = fault != NULL ? q_text_keep_bytes(entry->data, edited) : NULL;
+    if (kept != NULL) {
+        g_bytes_unref(*content);
+        *content = kept;
+    }
+    return fault == NULL || kept != NULL || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s", fault);
 }
 
 static bool
@@ -144,7 +151,7 @@ add_write(Build *build, JsonObject *change, GError **error)
     const char *path = q_json_string(change, "write", "");
     g_autoptr(GBytes) content = cfs_request_bytes(build->request, change, error);
 
-    if (content == NULL || !need_path(path, error) || !check_no_loss(build, path, content, error)
+    if (content == NULL || !need_path(path, error) || !keep_bytes(build, path, &content, error)
         || !guard_content(build, path, content, error)) {
         return false;
     }

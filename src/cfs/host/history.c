@@ -398,6 +398,16 @@ cfs_history_flush(CfsHistory *history, CfsRequest *request)
     history_recorder_flush(history->recorder, request);
 }
 
+void
+cfs_history_find_readable(CfsHistory *history, HistorySearch *search)
+{
+    if (history_recorder_is_full(history->recorder)) {
+        search->done(search);
+    } else {
+        history_recorder_find_readable(history->recorder, search);
+    }
+}
+
 static void
 on_scrubbed(const GError *error, gpointer data)
 {

@@ -28,3 +28,7 @@ void cfs_history_update(CfsHistory *history, CfsWriter writer, Update *update, C
 /** cfs_history_flush: responds to @request when the file has all that was observed so far.
  *  With the arguments "erase" and "number", it first erases that file's earlier versions. */
 void cfs_history_flush(CfsHistory *history, CfsRequest *request);
+
+/** cfs_history_find_readable: history_recorder_find_readable(); it may be done before it returns */
+typedef struct HistorySearch HistorySearch;
+void cfs_history_find_readable(CfsHistory *history, HistorySearch *search);

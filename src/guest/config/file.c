@@ -81,6 +81,9 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     }
     file->digest = guest_config_digest(file->text);
     file->config = guest_config_parse(file->text);
+    if (!g_utf8_validate_len(bytes, size, NULL)) {
+        guest_config_set_lossy(file->config);
+    }
     if (unreadable != NULL) {
         guest_config_set_encoding_fault(file->config, unreadable->message);
     }

@@ -38,6 +38,7 @@ struct GuestConfig {
     GPtrArray *unknown;    /* sections that we know nothing of */
     GPtrArray *warnings;
     GuestLineFault fault; /* line 0: none */
+    bool is_lossy;        /* the file has bytes that are not UTF-8 */
     GArray *suspects;     /* GuestSuspect: while reading, of the current section */
     GuestLineFunc visit;  /* (nullable): while reading */
     gpointer visit_data;

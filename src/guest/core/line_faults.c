@@ -182,6 +182,18 @@ guest_config_encoding_fault(const GuestConfig *config)
     return config->fault.cause == not_utf8 ? config->warnings->pdata[0] : nullptr;
 }
 
+void
+guest_config_set_lossy(GuestConfig *config)
+{
+    config->is_lossy = true;
+}
+
+bool
+guest_config_is_lossy(const GuestConfig *config)
+{
+    return config->is_lossy;
+}
+
 const GuestLineFault *
 guest_config_fault(const GuestConfig *config)
 {

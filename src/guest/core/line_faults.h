@@ -19,5 +19,9 @@ const GuestLineFault *guest_config_fault(const GuestConfig *config);
 void guest_config_set_encoding_fault(GuestConfig *config, const char *message);
 const char *guest_config_encoding_fault(const GuestConfig *config);
 
+/** guest_config_set_lossy: the file has bytes that are not UTF-8, which @config has as U+FFFD. */
+void guest_config_set_lossy(GuestConfig *config);
+[[nodiscard]] bool guest_config_is_lossy(const GuestConfig *config);
+
 /** guest_line_volume: (transfer full) (nullable): the ID of a VM's volume anywhere in @line */
 char *guest_line_volume(const char *line);

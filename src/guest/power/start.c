@@ -6,6 +6,7 @@
 #include "guest/config/import_hold.h"
 #include "guest/config/sync.h"
 #include "guest/config/volume_claims.h"
+#include "guest/core/line_faults.h"
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
@@ -366,7 +367,7 @@ reserve_pci(const Start *start, GError **error)
 static bool
 keeps_file(const Start *start)
 {
-    return strstr(start->file->text, "\ufffd") != NULL;
+    return guest_config_is_lossy(start->file->config);
 }
 
 static bool

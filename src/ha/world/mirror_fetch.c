@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/presence.h"
+#include "cfs/client/text.h"
 #include "cfs/client/changes.h"
 #include "cfs/client/datacenter.h"
 #include "guest/node/steward.h"
@@ -218,6 +219,10 @@ on_look(gpointer data)
             poll_status(mirror, HA_PLANNED_OUTAGE_KEY);
             poll_status(mirror, NODE_CONDITIONS_KEY);
             poll_status(mirror, "node-capacity"); /* with the free memory, for planned moves */
+            for (int i = 0; mirror->has_fault && single_files[i] != NULL; i++) {
+                mirror_want(mirror, ASK_FILE, single_files[i]);
+            }
+            mirror->has_fault = false;
         }
         if (mirror->looks % LOOKS_PER_SAMPLE == 8) {
             want_figures(mirror);
@@ -296,12 +301,13 @@ send_ask(HaMirror *mirror, Ask *ask)
         const char *op;
         const char *argument;
     } ops[] = {
-        [ASK_FILE] = { "get", "path" },        [ASK_NODES] = { "list", "path" },
+        [ASK_FILE] = { "get", NULL },          [ASK_NODES] = { "list", "path" },
         [ASK_GUESTS] = { "list", "path" },     [ASK_RECORDS] = { "records", NULL },
         [ASK_LEASE] = { "lease.get", "name" }, [ASK_MEMBERS] = { "members", NULL },
         [ASK_QUORUM] = { "quorum", NULL },     [ASK_STATUS] = { "status.get", "key" },
     };
-    JsonObject *arguments = json_object_new();
+    JsonObject *arguments =
+        ask->kind == ASK_FILE ? cfs_last_good_arguments(ask->path) : json_object_new();
 
     if (ask->kind == ASK_STATUS) {
         g_auto(GStrv) words = g_strsplit(ask->path, " ", 2);

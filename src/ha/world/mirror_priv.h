@@ -33,8 +33,9 @@ struct HaMirror {
     gpointer data;
     guint era;
     bool connected;
-    bool alive;  /* settled once since it was connected */
-    bool failed; /* an answer was missing: read all again soon */
+    bool alive;     /* settled once since it was connected */
+    bool failed;    /* an answer was missing: read all again soon */
+    bool has_fault; /* a file is in another encoding: read it again soon */
     bool changed;
     bool edited;         /* VM files or ha/resources.cfg, which do not count as @changed */
     bool only_edits;     /* in the last news */

@@ -50,6 +50,7 @@ take_file(HaMirror *mirror, const char *path, JsonObject *ok)
         return;
     }
     /* D9: a file in another encoding keeps its last good version, on which no commit succeeds. */
+    mirror->has_fault |= cfs_response_has_fault(ok);
     if (old != NULL
         && (old->version == version || (*old->text != '\0' && !cfs_response_is_readable(ok)))) {
         return;

@@ -1,5 +1,6 @@
 #include "history/store/recorder.h"
 #include "base/sorted.h"
+#include "base/text_encoding.h"
 #include "history/core/files.h"
 #include "history/store/store.h"
 #include "sys/clock.h"
@@ -14,6 +15,7 @@ enum {
     SYNC_MS = 500,
     RETRY_MS = 5000,
     FETCH_WAIT_MS = 3000,
+    EDIT_S = 30,
 };
 
 typedef enum {
@@ -24,6 +26,7 @@ typedef enum {
     JOB_ERASE,
     JOB_SCRUB, /* a request as a result, and its outcome as a job */
     JOB_FLUSH,
+    JOB_FIND,
     JOB_STOP
 } JobKind;
 
@@ -213,12 +216,54 @@ end_scrub(HistoryRecorder *recorder, GError *error)
     recorder->scrubbing = 0;
 }
 
+/* An editor or a shell's redirection may commit an empty file, or none, just before the new one. */
+static bool
+is_part_of_edit(const HistoryVersion *version, const HistoryVersion *next)
+{
+    return (version->absent || version->size_bytes == 0) && version->source != HISTORY_BY_COMMAND
+           && next != NULL && next->time_s - version->time_s <= EDIT_S;
+}
+
+static void
+find_readable(const HistoryRecorder *recorder, HistorySearch *search)
+{
+    if (recorder->store == NULL || history_exchange_is_fetching(recorder->exchange)) {
+        return;
+    }
+    const HistoryLog *log = history_store_log(recorder->store);
+    const GPtrArray *versions = g_hash_table_lookup(log->files, search->key);
+    const HistoryVersion *next = NULL;
+
+    for (guint i = versions != NULL ? versions->len : 0; i-- > 0; next = versions->pdata[i]) {
+        const HistoryVersion *version = versions->pdata[i];
+        g_autoptr(GBytes) content = NULL;
+
+        if (version->number > search->number || is_part_of_edit(version, next)) {
+            continue;
+        }
+        if (!history_log_stored(log, version, &content, NULL)) {
+            return;
+        }
+        if (content == NULL
+            || q_text_is_readable(g_bytes_get_data(content, NULL), g_bytes_get_size(content))) {
+            search->content = content != NULL ? g_steal_pointer(&content) : g_bytes_new("", 0);
+            search->number = version->number;
+            return;
+        }
+    }
+}
+
 static void
 run_job(HistoryRecorder *recorder, Job *job)
 {
     g_atomic_int_add(&recorder->queued_bytes, -job->bytes);
     if (job->kind == JOB_FLUSH) {
         g_queue_push_tail(&recorder->flushes, job);
+        return;
+    }
+    if (job->kind == JOB_FIND) {
+        find_readable(recorder, job->data);
+        post_result(recorder, job);
         return;
     }
     if (job->kind == JOB_OBSERVE) {
@@ -359,6 +404,8 @@ deliver_results(GSource *source, GSourceFunc unused, gpointer data)
             recorder->send(job->data, recorder->data);
         } else if (job->kind == JOB_FLUSH) {
             recorder->flushed(job->data, job->problem, recorder->data);
+        } else if (job->kind == JOB_FIND) {
+            ((HistorySearch *)job->data)->done(job->data);
         } else if (recorder->scrub != NULL) {
             recorder->scrub(recorder->data);
         }
@@ -459,6 +506,12 @@ void
 history_recorder_flush(HistoryRecorder *recorder, gpointer request)
 {
     submit(recorder, (Job){ JOB_FLUSH, request, .until_ms = q_clock_mono_ms() + FETCH_WAIT_MS });
+}
+
+void
+history_recorder_find_readable(HistoryRecorder *recorder, HistorySearch *search)
+{
+    submit(recorder, (Job){ JOB_FIND, search });
 }
 
 void

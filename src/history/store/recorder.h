@@ -55,6 +55,18 @@ void history_recorder_members_changed(HistoryRecorder *recorder);
 /** history_recorder_flush: reports @request as flushed when the file has all that came before */
 void history_recorder_flush(HistoryRecorder *recorder, gpointer request);
 
+typedef struct HistorySearch HistorySearch;
+struct HistorySearch {
+    const char *key;
+    uint64_t number; /* (inout): the newest version that counts; then that of @content */
+    GBytes *content; /* (out) (transfer full): NULL if there is none */
+    void (*done)(HistorySearch *search); /* called in the main loop */
+};
+
+/** history_recorder_find_readable: the newest version of a file that is UTF-8. An absent file
+ * counts as empty, and is skipped if it only came about while an editor saved the next version. */
+void history_recorder_find_readable(HistoryRecorder *recorder, HistorySearch *search);
+
 /** history_recorder_erase: history_log_erase(), if the version is known. A flush confirms it. */
 void history_recorder_erase(HistoryRecorder *recorder, const char *key, uint64_t number);
 
