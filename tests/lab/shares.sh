@@ -65,5 +65,18 @@ for archive in $nas/dump/vzdump-qemu-710-2020_01_01-00_00_00.vma nas:backup/vzdu
 done
 approve "$refusal" && n sh -c 'qmrestore $0 711 && qm destroy 711' "$archive" > /dev/null; ok "until root has approved it"
 
+# --- directories that are named by their path
+n mkdir $nas/dump/own && n vzdump 710 --dumpdir $nas/dump/own > /dev/null &&
+    n sh -c 'qmrestore $0/*.vma 711 --storage local && qm destroy 711' $nas/dump/own > /dev/null
+ok "a backup into a dumpdir on the share is restored"
+n sh -ec 'cd "$0"; cp "$1" .; qemu-img create -q -f vmdk /run/disk.vmdk 8M; cp /run/disk.vmdk "disk 1.vmdk"; mv /run/disk.vmdk disk2.vmdk
+    qm importovf 711 "$0/appliance.ovf" local; qm destroy 711' $nas/dump/own "$(cd "$(dirname "$0")/../golden/ovf" && pwd)/appliance.ovf" > /dev/null
+ok "an OVF appliance is imported from it"
+n sh -ec 'qemu-img create -q -f qcow2 -F raw -b "$1" /run/disk.qcow2; mv /run/disk.qcow2 "$0/disk2.vmdk"' $nas/dump/own $work/host/new.raw
+! n qm importovf 711 $nas/dump/own/appliance.ovf local > /dev/null; ok "but not if its disk names a file of the host"
+n sh -ec 'pvesm add restic vault --repository $0 --password long-enough; vzdump 710 --storage vault
+    qmrestore "$(pvesm list vault | grep -o "^vault:[^ ]*")" 711 --storage local; qm destroy 711; pvesm remove vault' $nas/dump/vault > /dev/null
+ok "a restic repository on it takes a backup, and restores that"
+
 n sh -c 'pvesh delete /cluster/backup/shares && qm set 710 --delete hookscript && qm destroy 710 && pvesm remove nas &&
     umount $0/nas/dump $0/nas/snippets $0/mount && rm -r $0' $work > /dev/null; ok "all is removed"
