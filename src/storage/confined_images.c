@@ -162,10 +162,10 @@ storage_confined_may_open(uint32_t vmid, const char *image, const char *target, 
         return true;
     }
     g_autofree char *shown = g_strescape(target, NULL);
-    return q_set_error(
-        error, Q_ERROR_DENIED,
-        "the image '%s' refers to '%s', which is neither a file of VM %u, a template "
-        "nor readable by all users: if that is intended, merge the files with "
-        "'qemu-img convert', or run 'qm set %u --confine 0'",
-        image, shown, vmid, vmid);
+    q_set_error(error, Q_ERROR_DENIED,
+                "the image '%s' refers to '%s', which is neither a file of VM %u, a template "
+                "nor readable by all users: if that is intended, merge the files with "
+                "'qemu-img convert', or run 'qm set %u --confine 0'",
+                image, shown, vmid, vmid);
+    return q_error_set_quote(error, shown);
 }

@@ -17,7 +17,7 @@ uint32_t storage_confined_user(const char *path);
  * Allowed are the files in the VM's own directory. For reading there are also the storage's
  * templates, its images that belong to no VM, and the files that all users can read.
  *
- * Errors: Q_ERROR_DENIED
+ * Errors: Q_ERROR_DENIED, with @target as its quote
  */
 [[nodiscard]] bool storage_confined_may_open(uint32_t vmid, const char *image, const char *target,
                                              bool writes, GError **error);

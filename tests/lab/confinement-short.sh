@@ -52,6 +52,17 @@ is "$(on node2 qm rollback 101 exempt 2>&1)|$(on node2 qm clone 101 102 --snapna
     "a snapshot does not bring those args back"
 on node2 qm destroy 101 > /dev/null
 
+backed=local:101/vm-101-backed.qcow2 refusal="*private.raw*confine: 0*"
+on node2 sh -ec 'cd /var/lib/vz; mkdir -p images/101; truncate -s 1M private.raw; chmod 600 private.raw
+    qemu-img create -q -f qcow2 -F raw -b "$PWD/private.raw" images/101/vm-101-backed.qcow2'
+is "$(on node2 qm create 101 --scsi0 $backed 2>&1)" "$refusal" "a new VM cannot have a backing file that needs root"
+is "$(on node2 qm set 100 --scsi2 $backed 2>&1)" "$refusal" "nor can another VM get it"
+is "$(on node2 qm set 100 --args "-drive file=$(on node2 pvesm path $backed),format=qcow2" 2>&1)" "$refusal" "nor through its args"
+on node2 qm create 101 --memory 32 --scsi0 $backed --confine 0 > /dev/null; ok "an exempt VM can"
+is "$(on node2 qm set 101 --delete confine 2>&1)" "$refusal" "and then keeps the option"
+is "$(on node2 qm disk move 101 scsi0 --target-vmid 100 --target-disk scsi2 2>&1)" "$refusal" "its disk is not reassigned to a confined VM"
+on node2 sh -ec 'qm destroy 101; rm /var/lib/vz/private.raw' > /dev/null
+
 open_files() { on node2 find "/proc/$(qemu_pid node2 100)/fd" -printf '%l\n' | grep -cE 'deleted|/var/lib/|/mnt/'; }
 on node2 pvesr create-local-job 100-0 node1 --schedule yearly > /dev/null && within 60 job_copied_since node2 100-0 0 && within 30 on node2 pvesr run 100-0
 before=$(open_files)

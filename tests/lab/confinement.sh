@@ -40,12 +40,17 @@ part_backing() {
         # shellcheck disable=SC2086 # its words
         is "$(on node1 $command 2>&1)" "*refers to '$file'*" "nor for $command"
     done
-    quietly node1 sh -ec 'qm set 101 --confine 0; qm clone 101 103 --full 1; qm destroy 103; qm set 101 --confine 1'
+    quietly node1 sh -ec 'qm set 101 --confine 0; qm clone 101 103 --full 1; qm destroy 103'
     ok "an unconfined VM may have any backing file"
+    quietly node1 sh -ec 'qm snapshot 101 backed; qm set 101 --delete scsi0,confine
+        qm create 104 --confine 0 --args "-drive file=$0,format=qcow2"; vzdump 104 --dumpdir /var/lib/vz; qm destroy 104' "$image"
+    is "$(on node1 qm rollback 101 backed 2>&1)" "*refers to '$file'*confine: 0*" "a rollback does not give it to the confined VM"
+    is "$(on node1 sh -c 'qmrestore /var/lib/vz/vzdump-qemu-104-*.vma 104 --confine 1' 2>&1)" "*refers to '$file'*confine: 0*" "nor does a restore"
+    quietly node1 sh -ec 'qm set 101 --confine 0; qm rollback 101 backed'
     on node1 sh -c 'truncate -s 1M /mnt/shared/base.raw; chmod 644 /mnt/shared/base.raw' &&
-        on node1 qemu-img rebase -u -F raw -b /mnt/shared/base.raw "$image" && quietly node1 qm start 101
+        on node1 qemu-img rebase -u -F raw -b /mnt/shared/base.raw "$image" && quietly node1 sh -ec 'qm set 101 --confine 1; qm start 101'
     ok "a backing file that all users can read is accepted"
-    quietly node1 sh -ec 'qm stop 101; vzdump 101 --dumpdir /var/tmp; qm start 101'; ok "also by a backup"
+    quietly node1 sh -ec 'qm stop 101; vzdump 101 --dumpdir /var/lib/vz; qm start 101'; ok "also by a backup"
     quietly node1 sh -ec 'qm stop 101; truncate -s 1M /var/lib/vz/images/golden.raw
         qemu-img rebase -u -F raw -b ../golden.raw "$0"; qm start 101; qm stop 101' "$image"
     ok "and so is an image of the storage that belongs to no VM"
@@ -126,6 +131,9 @@ part_firmware() {
     quietly node1 qm migrate 120 node2 --online 1 --with-local-disks 1; ok "it migrates with its disks"
     quietly node2 sh -ec 'qm suspend 120 --todisk 1; qm start 120; qm stop 120'; ok "it hibernates and resumes"
     isnt "$(on node2 qm start 120 2>&1; on node2 qm stop 120)" "*new TPM*" "it has kept its TPM"
+    on node2 unshare --mount sh -ec 'mount --bind /dev/null /dev/fuse; qm start 120' > /dev/null 2>&1; ok "it starts on a node without FUSE"
+    is "$(confinement node2 120)" "partial swtpm runs as root*" "and its status says that swtpm is not confined"
+    quietly node2 qm stop 120
 }
 
 part_args() {
@@ -155,8 +163,8 @@ part_args() {
     is "$(on node1 qm start 130 2>&1) $(on node1 qm status 130)" "*--confine 0*stopped" "a file that was edited by hand gets no QEMU as root"
     soon 30 "*VM 130 cannot start*" "and the doctor reports it" on node2 pvecm doctor --output-format json
 
-    quietly node1 sh -ec 'qm set 130 --confine 0; vzdump 130 --dumpdir /var/tmp --compress 0; qm set 130 --delete args,confine'
-    is "$(on node1 sh -c 'qmrestore /var/tmp/vzdump-qemu-130-*.vma 131 --confine 1' 2>&1)" "*confine: 0*" "a restore refuses such args too"
+    quietly node1 sh -ec 'qm set 130 --confine 0; vzdump 130 --dumpdir /var/lib/vz --compress 0; qm set 130 --delete args,confine'
+    is "$(on node1 sh -c 'qmrestore /var/lib/vz/vzdump-qemu-130-*.vma 131 --confine 1' 2>&1)" "*confine: 0*" "a restore refuses such args too"
 
     on node1 sh -ec '{ cat /etc/passwd; echo "anna:x:1900000130:100::/:/bin/false"; echo "tom:x:3000000130:100::/:/bin/false"; } > /run/passwd'
     is "$(on node1 unshare --mount sh -ec 'mount --bind /run/passwd /etc/passwd; qm start 130' 2>&1)" "*4000000260*" "a user of the host has the VM's ID"

@@ -58,7 +58,8 @@ on node1 sh -c 'qm stop 110 && qm destroy 110' > /dev/null
 
 on node1 sh -ec 'cd /mnt/shared; mkdir -p images/111 private; qemu-img create -q -f raw private/base.raw 1M; chmod 600 private/base.raw
     qemu-img create -q -f qcow2 -F raw -b /mnt/shared/private/base.raw images/111/vm-111-disk-0.qcow2'
-idle 111 --virtio0 shared:111/vm-111-disk-0.qcow2 --confine 0 && on node1 ha-manager add 111 && within 90 ha_has_started node1 111 && on node1 qm set 111 --delete confine
+idle 111 --virtio0 shared:111/vm-111-disk-0.qcow2 --confine 0 && on node1 ha-manager add 111 && within 90 ha_has_started node1 111 &&
+    on node1 sed -i '/^confine:/d' /etc/pve/qemu-server/111.conf
 soon 90 "*VM 111 would not restart*base.raw*--confine 0*" "a confined VM may not open every backing file" on node2 ha-manager what-if --fail node1
 on node1 qm set 111 --confine 0 && on node1 mv /mnt/shared/private/base.raw /mnt/shared/private/gone.raw
 soon 90 "*VM 111 would not restart*backing file*does not exist*" "and each VM needs it to exist" on node2 ha-manager what-if --fail node1

@@ -143,7 +143,8 @@ clone_prepare(ApiCall *call, const void *data, GError **error)
     }
     /* A linked clone of a snapshot stays on the original's storages, whatever `storage` says. */
     bool linked = api_given(call, "full") && !args->full;
-    return (args->snapname == NULL || qemu_check_snapshot_confinement(file, args->snapname, error))
+    return (args->snapname == NULL
+            || qemu_check_snapshot_confinement(call, file, args->snapname, error))
            && may_have_parts(call, section, args->storage, error)
            && (!linked || may_have_parts(call, section, NULL, error))
            && qemu_check_storage(call, args->storage, error);

@@ -8,6 +8,7 @@
 #include "guest/device/hook_script.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/volume/attach.h"
+#include "guest/volume/private_files.h"
 #include "guest/core/confine_rule.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/empty_value.h"
@@ -543,17 +544,30 @@ named_keys(const SetArgs *args)
     return g_strv_builder_end(builder);
 }
 
-/* A migration uses the args that the VM runs with, and a failover those that are pending. */
+/* A migration uses the args and disks that the VM runs with, and a failover those that are pending.
+ */
 static bool
 check_exemption(const Setting *setting, const GuestSection *wanted, GError **error)
 {
     g_autoptr(GuestConfig) stored = guest_config_parse(setting->file->text);
+    g_autoptr(GuestConfig) next = guest_config_effective(stored);
+    const GuestSection *before = guest_config_main(next);
+    const GuestSection *running = guest_config_main(setting->file->config);
+    uint32_t vmid = setting->args->vmid;
     g_autoptr(GError) cause = NULL;
+    g_autofree char *key = NULL;
 
-    return !guest_is_exempt(guest_config_main(stored))
-           || (guest_confine_check(wanted, wanted, &cause)
-               && guest_confine_check(wanted, guest_config_main(setting->file->config), &cause))
-           || qemu_blame(setting->call, error, "confine", cause->message);
+    if (guest_is_exempt(wanted)) {
+        return true;
+    }
+    if (guest_is_exempt(before)
+        && !(guest_confine_check(wanted, wanted, &cause)
+             && guest_confine_check(wanted, running, &cause)
+             && guest_check_private_files(setting->set, vmid, before, running, NULL, &cause))) {
+        return qemu_blame(setting->call, error, "confine", cause->message);
+    }
+    return guest_check_private_files(setting->set, vmid, before, wanted, &key, &cause)
+           || qemu_blame(setting->call, error, key, cause->message);
 }
 
 /* A failover applies the pending changes too, and nobody is there to correct them. */

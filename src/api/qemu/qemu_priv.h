@@ -46,9 +46,9 @@ void qemu_report_no_effect(ApiCall *call, const GPtrArray *before, const GuestSe
                                   const char *value, const char *present, GError **error);
 
 /** qemu_check_snapshot_confinement: a rollback or clone keeps the present option `confine`. Can the
- * VM start with the args of @snapshot? */
-[[nodiscard]] bool qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot,
-                                                   GError **error);
+ * VM start with the args and disks of @snapshot? */
+[[nodiscard]] bool qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file,
+                                                   const char *snapshot, GError **error);
 
 /** qemu_check_network: may the caller use the bridge that @value (nullable) of a `netN` names? */
 [[nodiscard]] bool qemu_check_network(ApiCall *call, const char *value, GError **error);

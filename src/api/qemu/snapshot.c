@@ -6,6 +6,7 @@
 #include "guest/operation/write.h"
 #include "guest/disk/snapshot.h"
 #include "guest/core/confine_rule.h"
+#include "guest/volume/private_files.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/points.h"
@@ -240,11 +241,18 @@ static const ApiParam rollback_params[] = {
 };
 
 bool
-qemu_check_snapshot_confinement(const GuestFile *file, const char *snapshot, GError **error)
+qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file, const char *snapshot,
+                                GError **error)
 {
+    const GuestSection *present = guest_config_main(file->config);
     const GuestSection *section = guest_config_snapshot(file->config, snapshot);
 
-    return section == NULL || guest_confine_check(guest_config_main(file->config), section, error)
+    if (section == NULL || guest_is_exempt(present)) {
+        return true;
+    }
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
+    return (set != NULL && guest_confine_check(present, section, error)
+            && guest_check_private_files(set, file->vmid, present, section, NULL, error))
            || q_prefix_error(error, "snapshot '%s' of VM %u: ", snapshot, file->vmid);
 }
 
@@ -255,7 +263,7 @@ rollback_prepare(ApiCall *call, const void *data, GError **error)
     g_autoptr(GuestFile) file =
         exists_prepare(call, data, error) ? api_read_vm(call, args->vmid, error) : NULL;
 
-    return file != NULL && qemu_check_snapshot_confinement(file, args->snapname, error);
+    return file != NULL && qemu_check_snapshot_confinement(call, file, args->snapname, error);
 }
 
 static JsonNode *

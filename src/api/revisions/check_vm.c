@@ -6,6 +6,7 @@
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "guest/volume/attach.h"
+#include "guest/volume/private_files.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 #include "storage/core/storage_cfg.h"
@@ -88,6 +89,8 @@ check_options(const Check *check, GError **error)
     return qemu_check_section(api_ops(check->revert->call), then, changed, error)
            && (!guest_is_exempt(now)
                || (guest_confine_check(then, then, error) && guest_confine_check(then, now, error)))
+           && (guest_is_exempt(then)
+               || guest_check_private_files(check->storages, check->vmid, now, then, NULL, error))
            && (!g_hash_table_contains(changed, "boot") || guest_check_boot(then, false, error));
 }
 

@@ -1,5 +1,6 @@
 #include "guest/core/confine_args.h"
 #include <string.h>
+#include "base/json.h"
 #include "base/property_string.h"
 #include "guest/core/option_parts.h"
 #include "guest/core/shell_split.h"
@@ -215,4 +216,60 @@ confine_args_need_root(const char *args)
         i += strcmp(option, "-append") == 0;
     }
     return nullptr;
+}
+
+/* ------------------------------------------------------------------ images */
+
+static void
+image_clear(gpointer image)
+{
+    g_free(((ConfineImage *)image)->path);
+}
+
+static ConfineImage
+image_of_drive(const char *value)
+{
+    g_autoptr(GPtrArray) parts = option_parts_split(value);
+
+    g_ptr_array_insert(parts, 0, g_strdup("")); /* -drive has no type, which the first part is */
+    return (ConfineImage){ option_parts_have(parts, "format", "qcow2")
+                               ? g_strdup(option_parts_find(parts, "file", nullptr))
+                               : nullptr,
+                           q_matches(ANY_PARTS "(read-?only(=on|=yes|=true|=y)?|media=cdrom)(,.*)?",
+                                     value) };
+}
+
+static ConfineImage
+image_of_blockdev(const char *value)
+{
+    g_autoptr(JsonObject) node = q_json_parse_object(value, -1, nullptr);
+    JsonObject *file = node != nullptr ? q_json_object(node, "file") : nullptr;
+
+    if (file == nullptr || strcmp(q_json_string(node, "driver", ""), "qcow2") != 0
+        || json_object_has_member(node, "backing") || json_object_has_member(node, "data-file")) {
+        return (ConfineImage){};
+    }
+    return (ConfineImage){ g_strdup(q_json_string(file, "filename", nullptr)),
+                           q_json_bool(node, "read-only", false) };
+}
+
+GArray *
+confine_args_qcow2_images(const char *args)
+{
+    g_autoptr(GPtrArray) written = args != nullptr ? guest_shell_split(args, nullptr) : nullptr;
+    g_autoptr(GPtrArray) words = written != nullptr ? confine_args_expand(written) : nullptr;
+    GArray *images = g_array_new(FALSE, FALSE, sizeof(ConfineImage));
+
+    g_array_set_clear_func(images, image_clear);
+    for (guint i = 1; words != nullptr && i < words->len; i++) {
+        const char *option = words->pdata[i - 1], *value = words->pdata[i];
+        ConfineImage image = strcmp(option, "-drive") == 0      ? image_of_drive(value)
+                             : strcmp(option, "-blockdev") == 0 ? image_of_blockdev(value)
+                                                                : (ConfineImage){};
+
+        if (image.path != nullptr) {
+            g_array_append_val(images, image);
+        }
+    }
+    return images;
 }

@@ -27,6 +27,15 @@ GPtrArray *confine_args_expand(const GPtrArray *words);
 ConfinePath confine_args_path(const char *option, const GPtrArray *parts, guint index,
                               const char **path);
 
+typedef struct {
+    char *path;
+    bool is_read_only;
+} ConfineImage;
+
+/** confine_args_qcow2_images: (transfer full) (element-type ConfineImage): the qcow2 files in @args
+ *  (nullable) whose headers root follows */
+GArray *confine_args_qcow2_images(const char *args);
+
 /** confine_args_need_root: (transfer full) (nullable): the first option in @args (nullable) that a
  *  confined QEMU cannot use, and why. It quotes no value, which may be a secret. */
 char *confine_args_need_root(const char *args);

@@ -3,6 +3,7 @@
 #include "firewall/store.h"
 #include "guest/config/history.h"
 #include "guest/config/lost.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/device/agent.h"
@@ -10,6 +11,7 @@
 #include "guest/disk/snapshot.h"
 #include "guest/operation/stored.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/private_files.h"
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
@@ -86,6 +88,10 @@ check_image(const Cloning *cloning, const GuestImage *image, GError **error)
         && !guest_snapshot_check_volume(cloning->set, cloning->file->config, clone->snapshot,
                                         image->volume, error)) {
         return q_prefix_error(error, "%s: ", image->key);
+    }
+    if (linked && !guest_is_exempt(guest_config_main(cloning->file->config))
+        && !guest_check_private_volume(cloning->set, clone->vmid, image->volume, true, error)) {
+        return false;
     }
     g_autofree char *storage = g_strndup(image->volume, strcspn(image->volume, ":"));
     Storage *there =

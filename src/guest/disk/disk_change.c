@@ -3,6 +3,7 @@
 #include "base/plural.h"
 #include "guest/config/history.h"
 #include "guest/config/volume_claims.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/drive.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
@@ -13,6 +14,7 @@
 #include "guest/fault/disk_list.h"
 #include "guest/operation/stored.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/private_files.h"
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
@@ -561,6 +563,11 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
     if (guest_volume_in_snapshots(disk.file->config, disk.volume)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is used by a snapshot of VM %u", key,
                            call->vmid);
+    }
+    if (!guest_is_exempt(guest_config_main(taker->config))
+        && guest_key_is_in_qemu(guest_config_main(taker->config), target_key)
+        && !guest_check_private_volume(disk.set, to, disk.volume, false, error)) {
+        return q_prefix_error(error, "VM %u: ", to);
     }
     VolumeRelease release = release_of(&disk);
     g_autofree char *name = volume_release_check_one(&release, disk.volume, error)

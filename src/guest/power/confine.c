@@ -1,63 +1,30 @@
 #include "guest/power/confine.h"
-#include <unistd.h>
 #include "cfs/client/conversion.h"
 #include "cfs/client/datacenter.h"
 #include "guest/confine/confinement.h"
-#include "guest/confine/passing.h"
 #include "guest/confine/user_ids.h"
 #include "guest/core/confine_args.h"
-#include "guest/core/drive.h"
 #include "guest/device/cpu.h"
 #include "guest/device/firmware.h"
 #include "guest/device/folders.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/confined_command.h"
-#include "storage/storage.h"
+#include "guest/volume/private_files.h"
 
 /* Decides whether a new QEMU is confined, and starts it with its helpers. */
 
 /* ------------------------------------------------------------------ before the conversion */
 
-static int64_t
-discard_descriptor(Passing *passing, int fd, const char *label, GError **error)
-{
-    close(fd);
-    return 0;
-}
-
-static bool
-is_refused(uint32_t vmid, const char *path, bool is_unconfined)
-{
-    Passing passing = { vmid, discard_descriptor, .is_unconfined = is_unconfined };
-    g_autoptr(JsonObject) node = q_json_with_string("driver", "qcow2");
-    JsonObject *file = q_json_with_string("driver", "file");
-    g_autoptr(GError) error = NULL;
-
-    json_object_set_string_member(file, "filename", path);
-    json_object_set_object_member(node, "file", file);
-    json_object_set_boolean_member(node, "read-only", TRUE);
-    return !passing_block_node(&passing, node, &error) && error->code == Q_ERROR_DENIED;
-}
-
 static char *
 find_private_backing_file(CfsClient *cfs, uint32_t vmid, const GuestSection *section)
 {
-    g_autoptr(GPtrArray) images = guest_images(section);
     g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autofree char *key = NULL;
+    g_autofree char *file = set != NULL ? guest_find_private_file(set, vmid, section, &key) : NULL;
 
-    for (guint i = 0; set != NULL && i < images->len; i++) {
-        const GuestImage *image = images->pdata[i];
-        g_autofree char *path = g_str_has_suffix(image->volume, ".qcow2")
-                                    ? storage_path(set, image->volume, NULL, NULL, NULL, NULL)
-                                    : NULL;
-
-        if (path != NULL && path[0] == '/' && is_refused(vmid, path, false)
-            && !is_refused(vmid, path, true)) {
-            return g_strdup_printf("the image of %s names a file that only root may open",
-                                   image->key);
-        }
-    }
-    return NULL;
+    return file != NULL
+               ? g_strdup_printf("the image of %s names a file that only root may open", key)
+               : NULL;
 }
 
 char *

@@ -3,6 +3,7 @@
 #include "base/sorted.h"
 #include "guest/config/host.h"
 #include "guest/config/lost.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/drive.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/machine.h"
@@ -13,6 +14,7 @@
 #include "guest/operation/stored.h"
 #include "guest/volume/attach.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/private_files.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
 #include "replication/replica/store.h"
@@ -176,7 +178,10 @@ fill(Creating *creating, GError **error)
     GuestSection *section = guest_config_main(config);
 
     if (!set_keys(creating, section, error) || !set_defaults(creating, section, error)
-        || !qemu_check_section(creating->ops, section, creating->args->keys, error)) {
+        || !qemu_check_section(creating->ops, section, creating->args->keys, error)
+        || !(guest_is_exempt(section)
+             || guest_check_private_files(creating->set, creating->args->vmid, NULL, section, NULL,
+                                          error))) {
         return false;
     }
     creating->is_template = guest_get_bool(section, "template", false);

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "guest/core/confine_rule.h"
+#include "guest/volume/private_files.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/rehearsal.h"
@@ -285,16 +286,25 @@ isolate(VmRestorePlan *plan, GError **error)
                                    plan->args.rehearse_bridge, plan->contents->warnings, error);
 }
 
+/* The args, and a drive without a map line, may name existing images. */
+static bool
+can_be_confined(const VmRestorePlan *plan, GError **error)
+{
+    return guest_is_exempt(plan->section)
+           || (guest_confine_check(plan->section, plan->section, error)
+               && guest_check_private_files(plan->set, plan->args.vmid, NULL, plan->section, NULL,
+                                            error));
+}
+
 /* A backup may be older than the VM's exemption. */
 static bool
 check_confinement(VmRestorePlan *plan, GError **error)
 {
     if (plan->present != NULL && guest_is_exempt(guest_config_main(plan->present->config))
-        && !g_hash_table_contains(plan->args.keys, "confine")
-        && !guest_confine_check(plan->section, plan->section, NULL)) {
+        && !g_hash_table_contains(plan->args.keys, "confine") && !can_be_confined(plan, NULL)) {
         guest_set(plan->section, "confine", "0");
     }
-    return guest_confine_check(plan->section, plan->section, error);
+    return can_be_confined(plan, error);
 }
 
 static BackupArchive *
@@ -325,8 +335,7 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
     }
     plan->section = guest_config_main(plan->contents->config);
     map_bridges(plan);
-    if (!apply_overrides(plan, error) || (args->rehearses && !isolate(plan, error))
-        || !check_confinement(plan, error)) {
+    if (!apply_overrides(plan, error) || (args->rehearses && !isolate(plan, error))) {
         return NULL;
     }
     if (args->is_live && guest_get_bool(plan->section, "template", false)) {
@@ -342,7 +351,7 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
             return NULL;
         }
     }
-    return g_steal_pointer(&plan);
+    return check_confinement(plan, error) ? g_steal_pointer(&plan) : NULL;
 }
 
 bool
