@@ -238,7 +238,8 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                             width: '10rem',
                             numeric: true,
                             value: (row) => row.services_after ?? 0,
-                            cell: (row) => (row.services === undefined ? '' : `${row.services} → ${row.services_after ?? 0}`),
+                            cell: (row) =>
+                                row.services === undefined ? '' : `${row.services} → ${row.services_after ?? 0}`,
                         },
                         {
                             key: 'memory',
