@@ -118,6 +118,9 @@ guest_hook_arriving(const GuestCall *call, const char *source, const char *phase
         }
         return true;
     }
+    if (script != NULL) {
+        hook_script_explain(script, &failed);
+    }
     if (strcmp(phase, "pre-start") == 0) {
         return q_wrap_error(error, failed, Q_ERROR_IO, "hookscript error for %u on %s: %s",
                             call->vmid, phase, failed->message);

@@ -13,6 +13,7 @@
 enum { SCRIPT_MAX_BYTES = 64 << 20 };
 
 struct HookScript {
+    char *name;
     char *path;
     int copy_fd; /* -1: @path is on the storage */
 };
@@ -182,6 +183,7 @@ hook_script_open(CfsClient *cfs, StorageSet *set, const char *name, GError **err
     g_autoptr(HookScript) script = g_new0(HookScript, 1);
 
     script->copy_fd = -1;
+    script->name = g_strdup(name);
     script->path = name[0] == '/' ? g_strdup(name)
                    : hook_script_check(set, name, error)
                        ? storage_path(set, name, NULL, NULL, NULL, error)
@@ -213,6 +215,15 @@ hook_script_path(const HookScript *script)
 }
 
 void
+hook_script_explain(const HookScript *script, GError **error)
+{
+    if (script->copy_fd >= 0) {
+        q_prefix_error(error,
+                       "'%s' is on an untrusted storage, so it ran from a copy: ", script->name);
+    }
+}
+
+void
 hook_script_free(HookScript *script)
 {
     if (script == NULL) {
@@ -221,6 +232,7 @@ hook_script_free(HookScript *script)
     if (script->copy_fd >= 0) {
         close(script->copy_fd);
     }
+    g_free(script->name);
     g_free(script->path);
     g_free(script);
 }

@@ -28,5 +28,8 @@ HookScript *hook_script_open(CfsClient *cfs, StorageSet *set, const char *name, 
 /** hook_script_path: borrowed: what to run. For an untrusted storage this is a copy in memory, so
  *  that the script cannot change after the check. */
 const char *hook_script_path(const HookScript *script);
+
+/** hook_script_explain: adds the script's name to the @error of a run, if that names a copy */
+void hook_script_explain(const HookScript *script, GError **error);
 void hook_script_free(HookScript *script); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HookScript, hook_script_free)
