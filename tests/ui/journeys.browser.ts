@@ -117,6 +117,8 @@ journey('a running guest moves, and the log tells how', async (it) => {
     await shoot(it, 'migrate');
     await dialog.getByRole('button', { name: 'Close', exact: true }).click();
     await it.locator('.page-head').getByText('on node3').waitFor();
+    await go(it, '/guest/100');
+    await it.getByText('Confinement').waitFor();
 });
 
 journey('a VM leaves the open console of a user who loses its permission', async () => {
@@ -172,9 +174,15 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
 
 journey('Log out ends the session, also for a copy of its cookie', async (it) => {
     const cookies = await it.context().cookies();
+    const other = await it.context().newPage();
+    await other.goto(it.url());
+    await other.locator('.page').waitFor();
+    await it.bringToFront();
     await it.getByRole('button', { name: /root@pam/ }).click();
     await it.getByText('Log out').click();
     await it.getByLabel('Password').waitFor();
+    await other.locator('.app').waitFor({ state: 'detached' });
+    await other.close();
     assert.deepEqual(await it.context().cookies(), []);
     await it.context().addCookies(cookies);
     assert.equal(await it.evaluate(async () => (await fetch('/api2/json/nodes')).status), 401);

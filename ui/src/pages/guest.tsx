@@ -38,6 +38,13 @@ interface Current {
     agent?: number;
     pid?: number;
     'running-qemu'?: string;
+    confinement?: string;
+    'confinement-reason'?: string;
+}
+
+function confinement(now: Current): string | undefined {
+    const levels: Record<string, string> = { full: t('full'), partial: t('partial'), none: t('none') };
+    return now.confinement && [levels[now.confinement], now['confinement-reason']].filter(Boolean).join(': ');
 }
 
 function Addresses({ guest }: { guest: Resource }) {
@@ -198,6 +205,7 @@ function Summary({ guest }: { guest: Resource }) {
                                     [t('Boot disk'), bytes(now.maxdisk)],
                                     [t('Addresses'), running && now.agent ? <Addresses guest={guest} /> : undefined],
                                     [t('QEMU'), now['running-qemu']],
+                                    [t('Confinement'), confinement(now)],
                                 ]}
                             />
                         )}

@@ -52,10 +52,17 @@ function SafetyBadge() {
     );
 }
 
+/* The browser's other windows have the same session, and must not keep showing its data. */
+const logouts = new BroadcastChannel('quorate-logout');
+logouts.onmessage = () => location.reload();
+
 /** After a failure the page stays, so that it does not look as if the session had ended. */
 function logOut(): void {
     call('DELETE /access/ticket').then(
-        () => location.reload(),
+        () => {
+            logouts.postMessage(null);
+            location.reload();
+        },
         (error: Error) => {
             const text = `${t('The session has not ended')}: ${error.message}`;
             caution.value = { text, statements: [], at: clusterTime() };
