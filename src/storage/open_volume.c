@@ -32,7 +32,13 @@ storage_volume_untrusted_root(const char *path)
     g_autofree char *text = storage_remembered_config();
     g_autoptr(StorageConfig) config = storage_config_parse(text);
 
-    return storage_untrusted_root_of(config, path);
+    if (text == NULL || storage_section_of_path(config, path) != NULL) {
+        return storage_untrusted_root_of(config, path);
+    }
+    /* A disk that is given by its path can be on a share that is not a storage. */
+    g_autofree char *root = NULL;
+    g_free(storage_locate_path(path, &root));
+    return root != NULL && storage_path_beneath(root, path) != NULL ? g_steal_pointer(&root) : NULL;
 }
 
 static int

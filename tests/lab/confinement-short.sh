@@ -8,9 +8,10 @@
 lab_up 2
 
 findings() { on "$1" pvecm doctor --output-format json | jq -r '[.findings[] | select(.check == "confinement") | .vmid] | join(" ")'; }
+cpu=$(grep -oP '^Cpus_allowed_list:\s*\K\d+' /proc/self/status)
 needs_root='-netdev tap,id=own,script=/bin/true'
-guest_create_idle node1 100 --virtio0 shared:0.01,format=qcow2 --scsihw virtio-scsi-pci --scsi0 shared:0.01 --confine 0 > /dev/null &&
-    on node1 qm start 100 > /dev/null
+guest_create_idle node1 100 --virtio0 shared:0.01,format=qcow2 --scsihw virtio-scsi-pci --scsi0 shared:0.01 --confine 0 \
+    --affinity "$cpu" > /dev/null && on node1 qm start 100 > /dev/null
 ok "an exempt VM starts" || exit
 is "$(confinement node1 100)" "none *confine: 0*" "it is not confined"
 soon 20 100 "which is a finding" findings node2
@@ -25,6 +26,7 @@ soon 20 "" "the finding ends" findings node1
 level=$(confinement node2 100)
 [[ $level == full || $level == "partial the kernel has no Landlock"* ]]; ok "and is confined: $level"
 same "$(privileges node2 "$(qemu_pid node2 100)")" "1900000100 0000000000000000 1 2" "QEMU has its own user, no capabilities, and a filter"
+is "$(on node2 taskset -cp "$(qemu_pid node2 100)")" "*: $cpu" "it runs on the CPU of its affinity"
 same "$(on node2 find /mnt/shared/images/100 -type f -printf '%U ')" "0 0 " "its images keep their owner"
 on node2 sh -c 'cd /mnt/shared && truncate -s 1M public.raw && chmod 666 public.raw'
 for file in /etc/pve/priv/authkey.key $([ "$level" != full ] || echo /mnt/shared/public.raw); do

@@ -13,10 +13,12 @@ on node1 bash -ec '
     for name in dump snippets; do mkdir nas/$name; mount --bind mount/$name nas/$name; done
     for name in old new base; do truncate -s 1M host/$name.raw; done
     ln -s $0/host/old.raw nas/images/710/old.raw
+    echo data | tee host/data > mount/data; ln -s $0/host/data nas/data; ln -s $0/host nas/host
     qemu-img create -q -f qcow2 -F raw -b $0/host/base.raw nas/images/710/backed.qcow2
     for name in vm backup; do printf "#!/bin/sh\necho $name \$* >> /run/shares.log\n" > nas/snippets/$name.sh; done
     pvesm add dir nas --path $0/nas --content images,snippets,backup --trusted 1
-' $work > /dev/null && guest_create_idle node1 710 --hookscript nas:snippets/vm.sh --scsi0 nas:710/old.raw > /dev/null &&
+' $work > /dev/null && guest_create_idle node1 710 --hookscript nas:snippets/vm.sh --scsi0 nas:710/old.raw \
+    > /dev/null && n qm create 712 --memory 32 --args "-S -fw_cfg opt/a,file=$nas/data -fw_cfg opt/b,file=$work/mount/data" &&
     n pvesh create /cluster/backup --id shares --vmid 710 --schedule yearly --script $nas/snippets/backup.sh
 ok "a directory storage lies on a share" || exit
 finding() { n pvecm doctor --output-format json | jq -r ".verdict.findings[] | select(.kind == \"$1\") | .command // .text"; }
@@ -44,6 +46,10 @@ isnt "$(n cat /run/shares.log)" "*changed*" "and has not run"
 approve "$refusal" && n qm set 710 --delete scsi1 > /dev/null && n qm start 710 > /dev/null && n qm stop 710 > /dev/null
 is "$(n cat /run/shares.log)" "*changed*" "it runs after the printed command"
 
+n sh -c 'cp "$0" /run/vm.sh; echo false >> "$0"; pvesm approve nas:snippets/vm.sh' $nas/snippets/vm.sh
+is "$(n qm start 710)" "*pre-start*nas:snippets/vm.sh*status 1*" "a failure of its copy names the script"
+n sh -c 'cat /run/vm.sh > "$0"; pvesm approve nas:snippets/vm.sh' $nas/snippets/vm.sh
+
 n ln -sf $work/host/new.raw $nas/images/710/old.raw
 refusal=$(n qm start 710); is "$refusal" "*leads outside*" "a link with another target is refused"
 is "$(finding storage-links)" "*refuses*old.raw*" "and is a finding"
@@ -51,6 +57,21 @@ is "$(n qm set 710 --scsi2 "local:0,import-from=$nas/images/710/old.raw")" "*lea
 approve "$refusal" && n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "it is followed after the printed command"
 n qemu-img rebase -u -F raw -b $work/host/old.raw $nas/images/710/backed.qcow2
 is "$(n qm set 710 --scsi1 nas:710/backed.qcow2)" "*backing file that is outside*" "another backing file is refused"
+
+# --- paths in args
+n qm start 712 > /dev/null && n qm stop 712 > /dev/null; ok "a VM loads a file of a share, and one behind a link that was approved"
+start_with() { n sh -c 'qm set 712 --confine "$0" --args "-S $1" && qm start 712 && qm stop 712 && echo started' "$@"; } # CONFINE ARGS
+n ln -s $work/host/data $nas/log
+for confine in 1 0; do
+    for args in "-serial file:$nas/log" "-fw_cfg opt/a,file=$nas/log" "-qmp unix:$nas/host/data,server=on,wait=off" "-cdrom $nas/log"; do
+        is "$(start_with $confine "$args")" "*leads outside*" "with confine: $confine, ${args%% *} follows no other link"
+    done
+    is "$(start_with $confine "-serial file:$nas/own -qmp unix:$nas/socket,server=on,wait=off -cdrom $nas/images/710/old.raw -fw_cfg opt/a,file=$nas/data")" \
+        "*started" "but files of the share work"
+done
+n sh -c 'truncate -s 1M "$0" && qm set 712 --args -S --scsi0 "$0" && qm start 712 && qm stop 712' $work/mount/disk.raw > /dev/null
+ok "so does a disk on a share that is not a storage"
+same "$(n cat $work/host/data)" data "the host's file is unchanged"
 
 # --- backups
 back_up() { n vzdump 710 --storage nas --compress 0 --script $nas/snippets/backup.sh; }
@@ -78,5 +99,5 @@ n sh -ec 'pvesm add restic vault --repository $0 --password long-enough; vzdump 
     qmrestore "$(pvesm list vault | grep -o "^vault:[^ ]*")" 711 --storage local; qm destroy 711; pvesm remove vault' $nas/dump/vault > /dev/null
 ok "a restic repository on it takes a backup, and restores that"
 
-n sh -c 'pvesh delete /cluster/backup/shares && qm set 710 --delete hookscript && qm destroy 710 && pvesm remove nas &&
+n sh -c 'pvesh delete /cluster/backup/shares && qm set 710 --delete hookscript && qm destroy 710 && qm destroy 712 && pvesm remove nas &&
     umount $0/nas/dump $0/nas/snippets $0/mount && rm -r $0' $work > /dev/null; ok "all is removed"

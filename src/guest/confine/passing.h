@@ -4,7 +4,7 @@
 /*
  * Root opens the files, devices and sockets of a confined QEMU. The command line
  * (confined_command.h) and the monitor (confined_qmp.h) share these functions, and differ only in
- * how they pass a descriptor. An unconfined QEMU gets only the images of untrusted storages that
+ * how they pass a descriptor. An unconfined QEMU gets only the files of untrusted storages that
  * way.
  */
 

@@ -3,31 +3,95 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
 #include "guest/core/option_parts.h"
+#include "storage/open.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 
 constexpr size_t COPY_MAX_BYTES = 1U << 31;
+constexpr mode_t LOG_MODE = 0644;
+
+bool
+passing_path_is_untrusted(const char *path)
+{
+    g_autofree char *root = nullptr;
+
+    g_free(storage_locate_path(path, &root));
+    return root != nullptr;
+}
 
 int
-passing_open_readable(const char *path, GError **error)
+passing_open_path(const char *path, int flags, GError **error)
 {
+    g_autofree char *root = nullptr;
+    g_autofree char *located = storage_locate_path(path, &root);
+    int fd = root != nullptr ? storage_open_beneath(root, located, flags & ~O_CREAT, 0)
+                             : open(path, flags | O_NOCTTY | O_CLOEXEC, LOG_MODE);
+
+    if (root != nullptr && fd < 0 && errno == ENOENT && (flags & O_CREAT) != 0) {
+        fd = storage_open_beneath(root, located, flags | O_EXCL, LOG_MODE);
+    }
+    if (fd < 0 && root != nullptr) {
+        storage_open_error(error, errno, located);
+    } else if (fd < 0) {
+        q_set_error_errno(error, errno, "cannot open '%s'", path);
+    }
+    return fd;
+}
+
+int
+passing_open_socket(const char *path, bool is_server, GError **error)
+{
+    g_autofree char *root = nullptr;
+    g_autofree char *located = storage_locate_path(path, &root);
+    g_auto(StoragePin) entry = {};
+    int failed = storage_pin_entry(root, located, &entry);
+
+    if (failed != 0) {
+        g_autofree char *directory = g_path_get_dirname(located);
+
+        storage_open_error(error, failed, directory);
+        return -1;
+    }
+    if (is_server) {
+        return passing_bind(entry.path, error);
+    }
+    /* connect() would follow a link. */
+    int found = open(entry.path, O_PATH | O_CLOEXEC | (root != nullptr ? O_NOFOLLOW : 0));
+    g_autofree char *name = g_strdup_printf("/proc/self/fd/%d", found);
+    int fd = found >= 0 ? q_unix_connect(name, SOCK_STREAM) : -1;
+    if (fd < 0) {
+        q_set_error_errno(error, errno, "cannot connect to '%s'", path);
+    }
+    if (found >= 0) {
+        close(found);
+    }
+    return fd;
+}
+
+int
+passing_open_readable(const char *path, bool *is_copy, GError **error)
+{
+    int file = passing_open_path(path, O_RDONLY, error);
     struct stat found;
 
-    if (stat(path, &found) == 0 && (found.st_mode & S_IROTH)) {
-        int fd = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC);
-
-        if (fd < 0) {
-            q_set_error_errno(error, errno, "cannot open '%s'", path);
-        }
-        return fd;
+    /* A share decides by more than the mode, whether it is trusted or not. */
+    *is_copy = file >= 0
+               && (passing_path_is_untrusted(path) || storage_path_is_on_share(path)
+                   || fstat(file, &found) != 0 || (found.st_mode & S_IROTH) == 0);
+    if (!*is_copy) {
+        return file;
     }
     size_t length = 0;
-    g_autofree char *content = q_file_read(path, COPY_MAX_BYTES, &length, error);
+    g_autofree char *name = g_strdup_printf("/proc/self/fd/%d", file);
+    g_autofree char *content = q_file_read(name, COPY_MAX_BYTES, &length, error);
+    close(file);
     if (content == nullptr) {
+        q_prefix_error(error, "cannot copy '%s': ", path);
         return -1;
     }
     int fd = memfd_create("args", MFD_CLOEXEC);
@@ -76,7 +140,8 @@ is_on(const GPtrArray *parts, const char *name)
 static JsonObject *
 node_of_drive(const GPtrArray *parts)
 {
-    const char *path = option_parts_find(parts, "file", nullptr);
+    g_autofree char *root = nullptr;
+    g_autofree char *path = storage_locate_path(option_parts_find(parts, "file", nullptr), &root);
     struct stat found;
     bool is_device = stat(path, &found) == 0 && !S_ISREG(found.st_mode);
     JsonObject *node =

@@ -7,7 +7,7 @@
 
 #define CHARDEV_OPTIONS "-serial -parallel -monitor -qmp -qmp-pretty -debugcon -gdb"
 #define NET_OPTIONS "-netdev -net -nic"
-#define LOW_PORT "([1-9]\\d{0,2}|10[01]\\d|102[0-3])"
+#define LOW_PORT "([1-9]\\d{0,2}|10[01]\\d|102[0-3]|[a-z]{3,})" /* or a service's name */
 #define ANY_PARTS "(.*,)?"
 
 /* ------------------------------------------------------------------ short forms */
@@ -103,6 +103,25 @@ confine_args_path(const char *option, const GPtrArray *parts, guint index, const
     return CONFINE_PATH_NONE;
 }
 
+void
+confine_args_add_paths(const GPtrArray *words, GPtrArray *found)
+{
+    g_autoptr(GPtrArray) expanded = confine_args_expand(words);
+
+    for (guint i = 1; i < expanded->len; i++) {
+        g_autoptr(GPtrArray) parts = option_parts_split(expanded->pdata[i]);
+
+        for (guint k = 0; k < parts->len; k++) {
+            const char *path;
+
+            if (confine_args_path(expanded->pdata[i - 1], parts, k, &path) != CONFINE_PATH_NONE
+                && path[0] == '/') {
+                g_ptr_array_add(found, g_strdup(path));
+            }
+        }
+    }
+}
+
 /* ------------------------------------------------------------------ what needs root */
 
 #define OPENS_DEVICE "uses a device or service of the host"
@@ -115,8 +134,10 @@ static const struct {
     const char *cause;
 } refusals[] = {
     { "-chroot -daemonize -runas -run-with -sandbox", ".*", "changes the process" },
-    { "-D -fda -fdb -fsdev -hda -hdb -hdc -hdd -mem-path -mtdblock -pflash -readconfig -sd -snapshot -virtfs -cdrom",
+    { "-D -dump-vmstate -fda -fdb -fsdev -hda -hdb -hdc -hdd -mem-path -mtdblock -pflash -pidfile -readconfig -sd -snapshot -virtfs -cdrom",
                        ".*",                                                                   OPENS_FILE },
+    { "-icount -trace", ANY_PARTS "(rr)?file=.*",                                              OPENS_FILE },
+    { "-object",       "(qom-type=)?(filter-dump|memory-backend-file)(,.*)?",                  OPENS_FILE },
     { "-acpitable",    ANY_PARTS "(file|data)=[^,]*:.*",                                       OPENS_FILE },
     { "-blockdev",     "(?!\\{).*(filename|driver=(rbd|nvme)).*",                              OPENS_FILE },
     { "-drive",        ANY_PARTS "snapshot(=on|=yes|=true)?(,.*)?",                            OPENS_FILE },
@@ -127,11 +148,16 @@ static const struct {
     { "-drive",        ANY_PARTS "format=(?!(raw|qcow2)(,|$)).*",                              "has a format other than raw or qcow2" },
     { "-netdev",       "(type=)?tap(?!(?=.*,ifname=)(?=.*,script=no(,|$))(?=.*,downscript=no(,|$)))(,.*)?",
                        "sets up a tap by a script" },
+    { "-netdev",       "(type=)?tap,(.*,)?vnet_hdr\\b.*",                                      "sets vnet_hdr of a tap" },
     { "-net -nic",     ANY_PARTS "(type=)?tap(,.*)?",                                          "sets up a tap" },
     { NET_OPTIONS,     "\\{.*|" ANY_PARTS "(type=)?(af-xdp|bridge|l2tpv3|netmap|passt|vde|vhost-vdpa)(,.*)?", OPENS_DEVICE },
     { NET_OPTIONS,     ".*(,helper=|-cmd:).*",                                                 "runs a program" },
     { NET_OPTIONS,     ".*(hostfwd=[^,-]*|listen=[^,]*|localaddr=[^,]*):" LOW_PORT "([,-].*)?", BINDS_PORT },
+    { NET_OPTIONS,     "(?=.*,server(?!=off)).*,addr\\.port=" LOW_PORT "(,.*)?|.*,local\\.port=" LOW_PORT "(,.*)?", BINDS_PORT },
     { "-chardev",      "(?=.*,server).*,port=" LOW_PORT "(,.*)?|.*,localport=" LOW_PORT "(,.*)?", BINDS_PORT },
+    { "-gdb",          "tcp:[^,]*:" LOW_PORT "(,.*)?",                                         BINDS_PORT },
+    { "-vnc",          ".*,websocket=(?!off)([^,]*:)?" LOW_PORT "(,.*)?",                             BINDS_PORT },
+    { CHARDEV_OPTIONS, "(mon:)?udp:.*@[^,]*:" LOW_PORT "(,.*)?",                               BINDS_PORT },
     { "-spice",        ANY_PARTS "(tls-)?port=" LOW_PORT "(,.*)?",                             BINDS_PORT },
     { CHARDEV_OPTIONS, "[^,]*:" LOW_PORT ",(.*,)?server.*",                                    BINDS_PORT },
     { CHARDEV_OPTIONS, "(mon:)?(pty|braille|pipe:.*|file:.*|unix:.*)",                         OPENS_DEVICE },
@@ -178,6 +204,10 @@ has_unserved_path(const char *option, const char *value)
                 && !q_is_word_of("romfile splash", key)) {
                 return true;
             }
+            /* Root would open a descriptor of its own process. */
+            if (q_matches("/dev/(std(in|out|err)|fd/.*)|/proc/self/.*", path)) {
+                return true;
+            }
         } else if (is_private_path(path) && !q_is_word_of("-append -name -smbios", option)
                    && !q_is_word_of("string serial", key)) {
             return true;
@@ -186,9 +216,8 @@ has_unserved_path(const char *option, const char *value)
     return false;
 }
 
-/* Returns: (nullable) */
-static const char *
-cause_of(const char *option, const char *value)
+const char *
+confine_args_cause(const char *option, const char *value)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(refusals); i++) {
         if (q_is_word_of(refusals[i].options, option) && q_matches(refusals[i].value, value)) {
@@ -206,9 +235,10 @@ confine_args_need_root(const char *args)
 
     for (guint i = 0; words != nullptr && i < words->len; i++) {
         const char *option = words->pdata[i];
-        const char *cause = option[0] == '-'
-                                ? cause_of(option, i + 1 < words->len ? words->pdata[i + 1] : "")
-                                : nullptr;
+        const char *cause =
+            option[0] == '-'
+                ? confine_args_cause(option, i + 1 < words->len ? words->pdata[i + 1] : "")
+                : nullptr;
 
         if (cause != nullptr) {
             return g_strdup_printf("%s %s", option, cause);

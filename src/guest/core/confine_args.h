@@ -36,6 +36,12 @@ typedef struct {
  *  (nullable) whose headers root follows */
 GArray *confine_args_qcow2_images(const char *args);
 
+/** confine_args_add_paths: adds to @found a copy of each absolute path in @words that root opens */
+void confine_args_add_paths(const GPtrArray *words, GPtrArray *found);
+
+/** confine_args_cause: (nullable): why a confined QEMU cannot use @option with @value, expanded */
+const char *confine_args_cause(const char *option, const char *value);
+
 /** confine_args_need_root: (transfer full) (nullable): the first option in @args (nullable) that a
  *  confined QEMU cannot use, and why. It quotes no value, which may be a secret. */
 char *confine_args_need_root(const char *args);

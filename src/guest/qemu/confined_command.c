@@ -4,7 +4,6 @@
 #include <linux/capability.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
@@ -19,6 +18,7 @@
 #include "sys/file.h"
 
 #define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny"
+#define QEMU_PROGRAM "qemu-system-"
 #define MODULES_DIR "/run/qemu"
 #define ANY_OWNER "QEMU keeps CAP_DAC_OVERRIDE, and can connect to the sockets of other VMs"
 
@@ -32,7 +32,8 @@ struct ConfinedCommand {
     GPtrArray *argv;
     guint option_at;    /* in it, the option that is being rewritten */
     GHashTable *labels; /* as in passing_restore_paths() */
-    char *vnc;          /* the socket that QEMU creates */
+    bool has_untrusted_path;
+    char *vnc; /* the socket that QEMU creates */
 };
 
 /* Before the option that needs it. */
@@ -95,25 +96,24 @@ allow_directory(Passing *passing, const char *directory)
 static char *
 pass_opened(ConfinedCommand *command, const char *path, int flags, GError **error)
 {
-    int fd = open(path, flags | O_NOCTTY | O_CLOEXEC, 0644);
+    int fd = passing_open_path(path, flags, error);
 
-    if (fd < 0) {
-        q_set_error_errno(error, errno, "cannot open '%s'", path);
-        return NULL;
-    }
-    return passing_fd(&command->passing, NULL, path, fd, error);
+    return fd >= 0 ? passing_fd(&command->passing, NULL, path, fd, error) : NULL;
 }
 
 /* By this name QEMU needs no access to the file's directory. */
 static char *
 pass_readable(ConfinedCommand *command, const char *path, GError **error)
 {
-    int fd = passing_open_readable(path, error);
+    bool is_copy = false;
+    int fd = passing_open_readable(path, &is_copy, error);
 
     if (fd < 0) {
         return NULL;
     }
-    restriction_allow(command->restriction, path, RESTRICTION_READ);
+    if (!is_copy) {
+        restriction_allow(command->restriction, path, RESTRICTION_READ);
+    }
     return g_strdup_printf("/proc/self/fd/%d", restriction_pass(command->restriction, fd));
 }
 
@@ -135,11 +135,8 @@ static char *
 pass_socket(ConfinedCommand *command, const GPtrArray *parts, const char *path, GError **error)
 {
     bool is_server = q_is_word_of("on yes true", option_parts_find(parts, "server", NULL) ?: "off");
-    int fd = is_server ? passing_bind(path, error) : q_unix_connect(path, SOCK_STREAM);
+    int fd = passing_open_socket(path, is_server, error);
 
-    if (fd < 0 && !is_server) {
-        q_set_error_errno(error, errno, "cannot connect to '%s'", path);
-    }
     return fd >= 0 ? add_fd(&command->passing, fd, error) : NULL;
 }
 
@@ -168,9 +165,13 @@ rewrite_path(ConfinedCommand *command, const char *option, GPtrArray *parts, gui
     ConfinePath use = confine_args_path(option, parts, index, &path);
     g_autofree char *key = g_strndup(part, path - part), *passed = NULL;
 
-    switch (path[0] == '/' ? use : CONFINE_PATH_NONE) {
-    case CONFINE_PATH_NONE:
+    if (use == CONFINE_PATH_NONE || path[0] != '/'
+        || (command->passing.is_unconfined && !passing_path_is_untrusted(path))) {
         return true;
+    }
+    switch (use) {
+    case CONFINE_PATH_NONE:
+        g_assert_not_reached();
     case CONFINE_PATH_VFIO:
         allow_vfio(command, path);
         return true;
@@ -340,9 +341,10 @@ rewrite_json(ConfinedCommand *command, const char *option, const char *value, GE
     return done ? q_json_object_text(object, Q_JSON_COMPACT) : NULL;
 }
 
-/* Anything but an image on an untrusted storage stays as it is written. */
+/* For a QEMU that runs as root, a node without an untrusted image stays as it is written. */
 static char *
-rewrite_for_root(ConfinedCommand *command, const char *option, const char *word, GError **error)
+rewrite_json_for_root(ConfinedCommand *command, const char *option, const char *word,
+                      GError **error)
 {
     g_autoptr(JsonObject) node =
         strcmp(option, "-blockdev") == 0 ? q_json_parse_object(word, -1, NULL) : NULL;
@@ -367,9 +369,13 @@ rewrite_word(ConfinedCommand *command, const char *option, const char *word, GEr
         { "-device", rewrite_device }, { "-accel", rewrite_accelerator },
         { "-vnc", rewrite_vnc },       { "-pidfile", rewrite_pid_file },
     };
+    bool is_root = command->passing.is_unconfined;
 
-    if (command->passing.is_unconfined) {
-        return rewrite_for_root(command, option, word, error);
+    if (is_root && word[0] == '{') {
+        return rewrite_json_for_root(command, option, word, error);
+    }
+    if (is_root && (!command->has_untrusted_path || confine_args_cause(option, word) != NULL)) {
+        return g_strdup(word);
     }
     if (word[0] == '{') {
         return q_is_word_of("-blockdev -object", option)
@@ -382,7 +388,7 @@ rewrite_word(ConfinedCommand *command, const char *option, const char *word, GEr
             return NULL;
         }
     }
-    for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
+    for (size_t i = 0; !is_root && i < G_N_ELEMENTS(rules); i++) {
         if (strcmp(rules[i].option, option) == 0 && !rules[i].rewrite(command, parts, error)) {
             return NULL;
         }
@@ -435,11 +441,38 @@ add_filter(ConfinedCommand *command)
 }
 
 static bool
+has_untrusted_path(const GPtrArray *words)
+{
+    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
+
+    confine_args_add_paths(words, paths);
+    for (guint i = 0; i < paths->len; i++) {
+        if (passing_path_is_untrusted(paths->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
 build(ConfinedCommand *command, GError **error)
 {
-    g_autoptr(GPtrArray) expanded =
-        command->passing.is_unconfined ? NULL : confine_args_expand(command->options->argv);
-    const GPtrArray *argv = expanded != NULL ? expanded : command->options->argv;
+    g_autoptr(GPtrArray) words = g_ptr_array_new();
+
+    /* A program that runs QEMU, such as taskset, has options of its own. */
+    for (guint i = 0; i < command->options->argv->len; i++) {
+        char *word = command->options->argv->pdata[i];
+
+        if (words->len > 0 || g_str_has_prefix(word, QEMU_PROGRAM)) {
+            g_ptr_array_add(words, word);
+        } else {
+            g_ptr_array_add(command->argv, g_strdup(word));
+        }
+    }
+    command->has_untrusted_path = command->passing.is_unconfined && has_untrusted_path(words);
+    g_autoptr(GPtrArray) argv = command->passing.is_unconfined && !command->has_untrusted_path
+                                    ? g_ptr_array_ref(words)
+                                    : confine_args_expand(words);
 
     for (guint i = 0; i < argv->len; i++) {
         command->option_at = MAX(command->argv->len, 1) - 1;

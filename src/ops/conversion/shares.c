@@ -4,6 +4,9 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "guest/config/file.h"
+#include "guest/core/confine_args.h"
+#include "guest/core/drive.h"
+#include "guest/core/shell_split.h"
 #include "guest/device/hook_script.h"
 #include "storage/approvals.h"
 #include "storage/core/type.h"
@@ -18,6 +21,7 @@ typedef struct {
     StorageSet *set;
     JsonObject *approvals, *scripts; /* the two files */
     GHashTable *hooks;               /* the volumes that VMs name as `hookscript` */
+    GPtrArray *paths;                /* that VMs name in `args` or as a drive */
     GPtrArray *notes;
 } Shares;
 
@@ -28,6 +32,7 @@ shares_clear(Shares *shares)
     g_clear_pointer(&shares->approvals, json_object_unref);
     g_clear_pointer(&shares->scripts, json_object_unref);
     g_hash_table_unref(shares->hooks);
+    g_ptr_array_unref(shares->paths);
     g_ptr_array_unref(shares->notes);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Shares, shares_clear)
@@ -35,12 +40,24 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Shares, shares_clear)
 /* ------------------------------------------------------------------ what is awaited */
 
 static void
-add_hook(Shares *shares, const GuestSection *section)
+add_files(Shares *shares, const GuestSection *section)
 {
-    const char *volume = guest_get(section, "hookscript");
+    const char *volume = guest_get(section, "hookscript"), *args = guest_get(section, "args");
+    g_autoptr(GPtrArray) words = args != nullptr ? guest_shell_split(args, nullptr) : nullptr;
+    g_autoptr(GPtrArray) drives = guest_drives(section, nullptr);
 
     if (volume != nullptr) {
         g_hash_table_add(shares->hooks, g_strdup(volume));
+    }
+    if (words != nullptr) {
+        confine_args_add_paths(words, shares->paths);
+    }
+    for (guint i = 0; drives != nullptr && i < drives->len; i++) {
+        const char *file = guest_drive_file(drives->pdata[i]);
+
+        if (file != nullptr && file[0] == '/') {
+            g_ptr_array_add(shares->paths, g_strdup(file));
+        }
     }
 }
 
@@ -59,10 +76,10 @@ read_vms(Shares *shares, GError **error)
         }
         g_autoptr(GPtrArray) snapshots = guest_config_snapshots(file->config);
         for (guint k = 0; k < snapshots->len; k++) {
-            add_hook(shares, guest_config_snapshot(file->config, snapshots->pdata[k]));
+            add_files(shares, guest_config_snapshot(file->config, snapshots->pdata[k]));
         }
-        add_hook(shares, guest_config_main(file->config));
-        add_hook(shares, guest_config_pending(file->config));
+        add_files(shares, guest_config_main(file->config));
+        add_files(shares, guest_config_pending(file->config));
         backup_add_host_options(shares->approvals, vm->vmid, guest_config_main(file->config));
     }
     return vms != nullptr;
@@ -184,17 +201,41 @@ approve_images(JsonObject *approvals, const QSection *section, const char *root)
     }
 }
 
+/* @section: (nullable): NULL for the shares that are not storages */
+static void
+approve_paths(const Shares *shares, JsonObject *approvals, const QSection *section)
+{
+    const StorageConfig *config = storage_set_config(shares->set);
+
+    for (guint i = 0; i < shares->paths->len; i++) {
+        g_autofree char *root = nullptr;
+        g_autofree char *path = storage_locate_path(shares->paths->pdata[i], &root);
+        const QSection *holder = storage_section_of_path(config, path);
+
+        if (root != nullptr
+            && section == (holder != nullptr && !storage_is_trusted(holder) ? holder : nullptr)) {
+            approvals_add_links(approvals, root, path);
+            approvals_add_named(approvals, root, path);
+        }
+    }
+}
+
+/* @section, @root: (nullable): as above */
 static void
 approve_links(Shares *shares, const QSection *section, const char *root)
 {
     g_autoptr(JsonObject) found = json_object_new();
-    g_autoptr(GPtrArray) links = storage_links_to_approve(section);
 
-    approvals_add_links(found, root, root);
-    for (guint i = 0; i < links->len; i++) {
-        approvals_add_links(found, root, links->pdata[i]);
+    if (section != nullptr) {
+        g_autoptr(GPtrArray) links = storage_links_to_approve(section);
+
+        approvals_add_links(found, root, root);
+        for (guint i = 0; i < links->len; i++) {
+            approvals_add_links(found, root, links->pdata[i]);
+        }
+        approve_images(found, section, root);
     }
-    approve_images(found, section, root);
+    approve_paths(shares, found, section);
     g_autoptr(GList) keys = json_object_get_members(found);
     for (const GList *key = keys; key != nullptr; key = key->next) {
         const char *value = q_json_string(found, key->data, "");
@@ -281,6 +322,7 @@ approve_awaited(Shares *shares)
     }
     if (json_object_has_member(shares->approvals, own) && approve_backup_scripts(shares)
         && is_complete) {
+        approve_links(shares, nullptr, nullptr);
         json_object_remove_member(shares->approvals, own);
     }
 }
@@ -308,6 +350,7 @@ conversion_approve_shares(const Conversion *conversion, GError **error)
     g_auto(Shares) shares = {
         .conversion = conversion,
         .hooks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr),
+        .paths = g_ptr_array_new_with_free_func(g_free),
         .notes = g_ptr_array_new_with_free_func(g_free),
     };
 

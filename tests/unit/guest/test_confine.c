@@ -50,6 +50,8 @@ test_args(void)
         "-drive file=/a,format=qcow2,if=virtio -drive if=ide,file=/a.img -cdrom /a",
         "-drive if=none,id=empty -L /usr/share/seabios -object rng-random,filename=/dev/hwrng",
         "-netdev user,id=a,hostfwd=tcp::2222-:22",
+        "-gdb tcp::1234 -serial udp:a:514 -vnc :77,websocket=off -trace enable=qmp*",
+        "-netdev stream,id=a,server=off,addr.type=inet,addr.host=a,addr.port=999",
         "-netdev tap,id=a,ifname=a,script=no,downscript=no",
         "-device vfio-pci,sysfsdev=/sys/bus/mdev/devices/a -device usb-host,hostbus=1",
     };
@@ -78,6 +80,15 @@ test_args(void)
         "-vnc unix:/run/a",
         "--runas nobody",
         "-daemonize",
+        "-netdev tap,id=a,ifname=a,script=no,downscript=no,vnet_hdr=off",
+        "-netdev stream,id=a,server=on,addr.type=inet,addr.host=::,addr.port=999",
+        "-chardev socket,id=a,port=telnet,server=on",
+        "-gdb tcp::1000",
+        "-serial udp:a:5000@:514",
+        "-vnc :77,websocket=443",
+        "-object filter-dump,id=a,netdev=a,file=a.pcap",
+        "-trace enable=qmp*,file=a",
+        "-serial file:/dev/stdout",
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(served); i++) {
