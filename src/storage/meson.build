@@ -2,7 +2,7 @@ libnfs_dep = dependency('libnfs')
 storage = static_library('storage',
   'partial.c',
   'lvm_space.c', 'zero.c', 'zfspool_encrypted.c',
-  'mark.c', 'medium.c', 'pool_mark.c',
+  'mark.c', 'medium.c', 'pool_mark.c', 'share_mounts.c',
   'claim_conflicts.c', 'claims.c', 'deletion_gate.c', 'openers.c',
   'confined_images.c', 'handle.c', 'backing.c', 'open.c', 'open_volume.c', 'outside_links.c',
   'fork.c', 'raw_ranges.c', 'zfspool_fork.c',

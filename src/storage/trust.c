@@ -1,60 +1,12 @@
 #include "storage/trust.h"
-#include <mntent.h>
-#include <stdio.h>
 #include <string.h>
-#include "base/network_fs.h"
 #include "storage/core/type.h"
 #include "storage/open_volume.h"
+#include "storage/share_mounts.h"
 
 constexpr int LINKS_MAX = 40; /* as the kernel */
-constexpr int MOUNT_LINE_BYTES = 16384;
 
 /* ------------------------------------------------------------------ mounts */
-
-typedef struct {
-    GPtrArray *shares; /* mount points */
-    GPtrArray *fuse;   /* those of other FUSE file systems, whose daemon may hang */
-} Mounts;
-
-static void
-mounts_clear(Mounts *mounts)
-{
-    g_ptr_array_unref(mounts->shares);
-    g_ptr_array_unref(mounts->fuse);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Mounts, mounts_clear)
-
-static bool
-is_share_type(const char *type)
-{
-    return q_network_fs_of(type) != Q_NETWORK_FS_NONE
-           || q_is_word_of("beegfs lustre fuse.glusterfs fuse.rclone fuse.sshfs", type);
-}
-
-/* A share that is the root file system already decides what root runs. */
-static Mounts
-read_mounts(void)
-{
-    Mounts mounts = { g_ptr_array_new_with_free_func(g_free),
-                      g_ptr_array_new_with_free_func(g_free) };
-    FILE *table = setmntent("/proc/self/mounts", "re");
-    char line[MOUNT_LINE_BYTES];
-    struct mntent entry;
-
-    if (table == nullptr) {
-        g_ptr_array_add(mounts.shares, g_strdup("/")); /* any directory may be on a share */
-        return mounts;
-    }
-    while (getmntent_r(table, &entry, line, sizeof line) != nullptr) {
-        if (is_share_type(entry.mnt_type) && strcmp(entry.mnt_dir, "/") != 0) {
-            g_ptr_array_add(mounts.shares, g_strdup(entry.mnt_dir));
-        } else if (g_str_has_prefix(entry.mnt_type, "fuse")) {
-            g_ptr_array_add(mounts.fuse, g_strdup(entry.mnt_dir));
-        }
-    }
-    endmntent(table);
-    return mounts;
-}
 
 /* Returns: (nullable): the one of @points that holds @path */
 static const char *
@@ -70,7 +22,7 @@ find_point(const GPtrArray *points, const char *path)
 
 /* Returns: (transfer full) (nullable): @path with its first link replaced, if that is the host's */
 static char *
-follow_host_link(const Mounts *mounts, const char *path)
+follow_host_link(const ShareMounts *mounts, const char *path)
 {
     for (const char *end = path; *end != '\0';) {
         end = strchrnul(end + 1, '/');
@@ -94,7 +46,7 @@ follow_host_link(const Mounts *mounts, const char *path)
 /* @on_share: (out) (transfer full) (optional): @path by its name on the share.
  * Returns: (nullable): the mount point of the share to which @path leads */
 static const char *
-find_share(const Mounts *mounts, const char *path, char **on_share)
+find_share(const ShareMounts *mounts, const char *path, char **on_share)
 {
     g_autofree char *resolved = g_canonicalize_filename(path, "/");
 
@@ -117,7 +69,7 @@ find_share(const Mounts *mounts, const char *path, char **on_share)
 bool
 storage_path_is_on_share(const char *path)
 {
-    g_auto(Mounts) mounts = read_mounts();
+    g_auto(ShareMounts) mounts = share_mounts_read();
 
     return find_share(&mounts, path, nullptr) != nullptr;
 }
@@ -132,7 +84,7 @@ storage_is_on_share(const QSection *section)
     if (type->layout != STORAGE_LAYOUT_FILES || type->client == STORAGE_CLIENT_MOUNT) {
         return type->client == STORAGE_CLIENT_MOUNT;
     }
-    g_auto(Mounts) mounts = read_mounts();
+    g_auto(ShareMounts) mounts = share_mounts_read();
     g_auto(GStrv) contents = storage_section_content(section);
     for (char **content = contents; mounts.shares->len > 0 && *content != nullptr; content++) {
         g_autofree char *directory = storage_section_folder(section, *content);
@@ -215,7 +167,7 @@ storage_locate_path(const char *path, char **root)
     g_autoptr(StorageConfig) config = storage_config_parse(text);
     g_autofree char *plain = g_canonicalize_filename(path, "/"), *on_share = nullptr;
     const QSection *section = storage_section_of_path(config, plain);
-    g_auto(Mounts) mounts = read_mounts();
+    g_auto(ShareMounts) mounts = share_mounts_read();
 
     *root = storage_untrusted_root(section);
     if (*root != nullptr) {

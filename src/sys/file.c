@@ -151,7 +151,7 @@ q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     g_autoptr(GString) text = g_string_new(NULL);
-    char buffer[65536];
+    [[gnu::uninitialized]] char buffer[65536];
     ssize_t got;
 
     if (fd < 0) {

@@ -70,7 +70,7 @@ spawn(const char *const *argv, const QRunOptions *options, bool want_out, bool w
 static void
 pump_out(int *fd, GString *into)
 {
-    char buffer[65536];
+    [[gnu::uninitialized]] char buffer[65536];
     ssize_t got = read(*fd, buffer, sizeof buffer);
 
     if (got > 0) {
