@@ -1,37 +1,48 @@
 #include "guest/confine/user_ids.h"
-#include <string.h>
-#include "sys/log.h"
-#include "sys/process.h"
+#include <grp.h>
+#include <pwd.h>
 
 constexpr uid_t SPARE_IDS = 4000000000; /* two for each VM: QEMU's, then swtpm's */
 constexpr uint32_t SPARE_VMID_MAX = 99999999;
-constexpr int LOOKUP_MS = 2000;
+constexpr guint64 LOOKUP_US = 2 * G_USEC_PER_SEC;
 
-/* A directory server that does not respond must not delay a failover, and the C library's lookups
- * have no timeout. Local files come first.
+typedef struct {
+    uid_t id;
+    GAsyncQueue *result; /* gets one string, which is empty if the ID is free */
+} Lookup;
+
+static gpointer
+look_up(gpointer data)
+{
+    g_autofree Lookup *lookup = data;
+    constexpr size_t ENTRY_BYTES = 1 << 20; /* a group lists its members */
+    g_autofree char *buffer = g_malloc(ENTRY_BYTES);
+    struct passwd user, *has_user = nullptr;
+    struct group group, *has_group = nullptr;
+
+    getpwuid_r(lookup->id, &user, buffer, ENTRY_BYTES, &has_user);
+    if (has_user == nullptr) {
+        getgrgid_r(lookup->id, &group, buffer, ENTRY_BYTES, &has_group);
+    }
+    g_async_queue_push(lookup->result,
+                       has_user != nullptr    ? g_strdup_printf("user '%s'", user.pw_name)
+                       : has_group != nullptr ? g_strdup_printf("group '%s'", group.gr_name)
+                                              : g_strdup(""));
+    g_async_queue_unref(lookup->result);
+    return nullptr;
+}
+
+/* A directory server that does not respond must not delay a failover. Local files come first.
  * Returns: (transfer full) (nullable): the user or group that has @id */
 static char *
 owner_of(uid_t id)
 {
-    static const char *const databases[][2] = { { "passwd", "user" }, { "group", "group" } };
-    g_autofree char *number = g_strdup_printf("%u", id);
+    g_autoptr(GAsyncQueue) result = g_async_queue_new_full(g_free);
+    Lookup lookup = { id, g_async_queue_ref(result) };
 
-    for (size_t i = 0; i < G_N_ELEMENTS(databases); i++) {
-        const char *const argv[] = { "/usr/bin/getent", databases[i][0], number, nullptr };
-        g_autoptr(GError) error = nullptr;
-        g_autofree char *entry = nullptr;
-        int status =
-            q_run(argv, &(QRunOptions){ .timeout_ms = LOOKUP_MS }, &entry, nullptr, &error);
-
-        if (status == 0) {
-            return g_strdup_printf("%s '%.*s'", databases[i][1], (int)strcspn(entry, ":"), entry);
-        }
-        if (status < 0) {
-            q_warn("continuing without a check of the user ID %u: %s", id, error->message);
-            break;
-        }
-    }
-    return nullptr;
+    g_thread_unref(g_thread_new("user-lookup", look_up, g_memdup2(&lookup, sizeof lookup)));
+    g_autofree char *owner = g_async_queue_timeout_pop(result, LOOKUP_US);
+    return owner != nullptr && owner[0] != '\0' ? g_steal_pointer(&owner) : nullptr;
 }
 
 bool
