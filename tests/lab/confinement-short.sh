@@ -52,7 +52,12 @@ is "$(on node2 qm set 101 --delete confine 2>&1)" "*-netdev*confine: 0*" "a VM k
 on node2 qm set 101 --delete args,confine > /dev/null
 is "$(on node2 qm rollback 101 exempt 2>&1)|$(on node2 qm clone 101 102 --snapname exempt 2>&1)" "*confine: 0*|*confine: 0*" \
     "a snapshot does not bring those args back"
-on node2 qm destroy 101 > /dev/null
+on node2 sh -ec 'qm set 101 --args "$0" --scsi0 shared:0.01,format=qcow2; qm start 101' \
+    '-S -object memory-backend-ram,id=peer,size=1M -device ivshmem-plain,memdev=peer' > /dev/null &&
+    ! on node2 qm snapshot 101 refused --vmstate 1 > /dev/null 2>&1
+ok "QEMU refuses to save the memory of a VM with ivshmem"
+same "$(on node2 ls /mnt/shared/images/101)" vm-101-disk-0.qcow2 "which leaves no volume"
+on node2 sh -c 'qm stop 101; qm destroy 101' > /dev/null
 
 backed=local:101/vm-101-backed.qcow2 refusal="*private.raw*confine: 0*"
 on node2 sh -ec 'cd /var/lib/vz; mkdir -p images/101; truncate -s 1M private.raw; chmod 600 private.raw

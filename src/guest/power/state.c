@@ -113,6 +113,8 @@ save(const GuestCall *call, Qmp *qmp, int fd, const char *path, GuestRestFunc re
         return false;
     }
     if (!qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error)) {
+        /* QEMU keeps the descriptor of a migration that it refuses, and so the volume. */
+        qmp_do(qmp, "closefd", q_json_with_string("fdname", FD_NAME), QMP_COMMAND_MS, NULL);
         return false;
     }
     bool done = wait_for(call, qmp, true, path, error) && (rest == NULL || rest(qmp, data, error))
