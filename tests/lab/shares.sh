@@ -61,15 +61,19 @@ is "$(n qm set 710 --scsi1 nas:710/backed.qcow2)" "*backing file that is outside
 # --- paths in args
 n qm start 712 > /dev/null && n qm stop 712 > /dev/null; ok "a VM loads a file of a share, and one behind a link that was approved"
 start_with() { n sh -c 'qm set 712 --confine "$0" --args "-S $1" && qm start 712 && qm stop 712 && echo started' "$@"; } # CONFINE ARGS
-n ln -s $work/host/data $nas/log
+n sh -c 'cd "$1"; ln -s "$0" log; qemu-img create -q -f qcow2 base.qcow2 1M; qemu-img create -q -f qcow2 -F qcow2 -b base.qcow2 top.qcow2' $work/host/data $nas
 for confine in 1 0; do
     for args in "-serial file:$nas/log" "-fw_cfg opt/a,file=$nas/log" "-qmp unix:$nas/host/data,server=on,wait=off" "-cdrom $nas/log"; do
         is "$(start_with $confine "$args")" "*leads outside*" "with confine: $confine, ${args%% *} follows no other link"
     done
     is "$(start_with $confine "-serial file:$nas/own -qmp unix:$nas/socket,server=on,wait=off -cdrom $nas/images/710/old.raw -fw_cfg opt/a,file=$nas/data")" \
         "*started" "but files of the share work"
+    is "$(start_with $confine "-drive file=$nas/top.qcow2,format=qcow2,if=virtio")" "*started" "also an image with a backing file"
 done
-n sh -c 'truncate -s 1M "$0" && qm set 712 --args -S --scsi0 "$0" && qm start 712 && qm stop 712' $work/mount/disk.raw > /dev/null
+n ln -s $work/host/log $nas/new-log
+approve "$(start_with 1 "-serial file:$nas/new-log")" && n qm start 712 > /dev/null && n qm stop 712 > /dev/null && n test -f $work/host/log
+ok "a log is created behind a link after the printed command"
+n sh -c 'truncate -s 1M "$0" && qm set 712 --args -S --scsi0 "$0" --confine 0 && qm start 712 && qm stop 712' $work/mount/disk.raw > /dev/null
 ok "so does a disk on a share that is not a storage"
 same "$(n cat $work/host/data)" data "the host's file is unchanged"
 

@@ -1,4 +1,5 @@
 #include "api/storage/approve.h"
+#include <errno.h>
 #include <syslog.h>
 #include "api/storage/storage_priv.h"
 #include "backup/archive.h"
@@ -49,7 +50,9 @@ approve_links(CfsClient *cfs, const char *root, const char *path, GError **error
         return false;
     }
     int failed = storage_pin(root, path, &pin);
-    return failed == 0 || q_set_error_errno(error, failed, "'%s'", path);
+    /* A link may lead to a log that has yet to be created. */
+    return failed == 0 || (failed == ENOENT && json_object_get_size(approvals) > 0)
+           || q_set_error_errno(error, failed, "'%s'", path);
 }
 
 static bool

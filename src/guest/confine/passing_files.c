@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "guest/core/option_parts.h"
+#include "storage/approvals.h"
 #include "storage/open.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -24,6 +25,19 @@ passing_path_is_untrusted(const char *path)
     return root != nullptr;
 }
 
+/* @path may be an approved link whose target does not exist yet. */
+static int
+create_beneath(const char *root, const char *path, int flags)
+{
+    g_autofree char *target_root = nullptr;
+    g_autofree char *target = storage_follow_approved(root, path, &target_root);
+
+    if (target != nullptr && target_root == nullptr) {
+        return open(target, flags | O_NOCTTY | O_CLOEXEC, LOG_MODE);
+    }
+    return storage_open_strictly(target_root ?: root, target ?: path, flags | O_EXCL, LOG_MODE);
+}
+
 int
 passing_open_path(const char *path, int flags, GError **error)
 {
@@ -33,7 +47,7 @@ passing_open_path(const char *path, int flags, GError **error)
                              : open(path, flags | O_NOCTTY | O_CLOEXEC, LOG_MODE);
 
     if (root != nullptr && fd < 0 && errno == ENOENT && (flags & O_CREAT) != 0) {
-        fd = storage_open_beneath(root, located, flags | O_EXCL, LOG_MODE);
+        fd = create_beneath(root, located, flags);
     }
     if (fd < 0 && root != nullptr) {
         storage_open_error(error, errno, located);
@@ -111,6 +125,10 @@ static void
 // NOLINTNEXTLINE(misc-no-recursion): the length of a backing chain is limited
 flatten(GPtrArray *parts, const char *name, JsonNode *value)
 {
+    if (JSON_NODE_HOLDS_NULL(value)) {
+        option_parts_set(parts, name, ""); /* no backing file */
+        return;
+    }
     if (!JSON_NODE_HOLDS_OBJECT(value)) {
         bool is_text = json_node_get_value_type(value) == G_TYPE_STRING;
 
