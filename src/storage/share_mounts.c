@@ -23,6 +23,7 @@ share_mounts_clear(ShareMounts *mounts)
 {
     g_ptr_array_unref(mounts->shares);
     g_ptr_array_unref(mounts->fuse);
+    g_ptr_array_unref(mounts->private);
 }
 
 /* A child may have closed its parent's file, and have another with that number. */
@@ -51,6 +52,7 @@ reading_new(ino_t namespace)
 {
     Reading *reading = g_new(Reading, 1);
     ShareMounts mounts = { g_ptr_array_new_with_free_func(g_free),
+                           g_ptr_array_new_with_free_func(g_free),
                            g_ptr_array_new_with_free_func(g_free) };
     char line[MOUNT_LINE_BYTES];
     struct mntent entry;
@@ -62,6 +64,10 @@ reading_new(ino_t namespace)
         return reading;
     }
     while (getmntent_r(reading->table, &entry, line, sizeof line) != nullptr) {
+        if (g_str_has_prefix(entry.mnt_type, "fuse") && hasmntopt(&entry, "allow_other") == nullptr
+            && strcmp(entry.mnt_dir, "/") != 0) {
+            g_ptr_array_add(mounts.private, g_strdup(entry.mnt_dir));
+        }
         if (is_share_type(entry.mnt_type) && strcmp(entry.mnt_dir, "/") != 0) {
             g_ptr_array_add(mounts.shares, g_strdup(entry.mnt_dir));
         } else if (g_str_has_prefix(entry.mnt_type, "fuse")) {
@@ -87,5 +93,6 @@ share_mounts_read(void)
         g_private_replace(&latest, reading);
     }
     return (ShareMounts){ g_ptr_array_ref(reading->mounts.shares),
-                          g_ptr_array_ref(reading->mounts.fuse) };
+                          g_ptr_array_ref(reading->mounts.fuse),
+                          g_ptr_array_ref(reading->mounts.private) };
 }

@@ -43,14 +43,14 @@ follow_host_link(const ShareMounts *mounts, const char *path)
     return nullptr;
 }
 
-/* @on_share: (out) (transfer full) (optional): @path by its name on the share.
- * Returns: (nullable): the mount point of the share to which @path leads */
+/* @on_share: (out) (transfer full) (optional): @path by its name on the mount.
+ * Returns: (nullable): the one of @points to which @path leads */
 static const char *
-find_share(const ShareMounts *mounts, const char *path, char **on_share)
+find_mount(const ShareMounts *mounts, const GPtrArray *points, const char *path, char **on_share)
 {
     g_autofree char *resolved = g_canonicalize_filename(path, "/");
 
-    for (int links = 0; mounts->shares->len > 0 && links < LINKS_MAX; links++) {
+    for (int links = 0; points->len > 0 && links < LINKS_MAX; links++) {
         char *next = follow_host_link(mounts, resolved);
 
         if (next == nullptr) {
@@ -59,7 +59,7 @@ find_share(const ShareMounts *mounts, const char *path, char **on_share)
         g_free(resolved);
         resolved = next;
     }
-    const char *point = find_point(mounts->shares, resolved);
+    const char *point = find_point(points, resolved);
     if (point != nullptr && on_share != nullptr) {
         *on_share = g_steal_pointer(&resolved);
     }
@@ -71,7 +71,15 @@ storage_path_is_on_share(const char *path)
 {
     g_auto(ShareMounts) mounts = share_mounts_read();
 
-    return find_share(&mounts, path, nullptr) != nullptr;
+    return find_mount(&mounts, mounts.shares, path, nullptr) != nullptr;
+}
+
+char *
+storage_private_mount_of(const char *path)
+{
+    g_auto(ShareMounts) mounts = share_mounts_read();
+
+    return g_strdup(find_mount(&mounts, mounts.private, path, nullptr));
 }
 
 /* ------------------------------------------------------------------ storages */
@@ -89,7 +97,8 @@ storage_is_on_share(const QSection *section)
     for (char **content = contents; mounts.shares->len > 0 && *content != nullptr; content++) {
         g_autofree char *directory = storage_section_folder(section, *content);
 
-        if (directory != nullptr && find_share(&mounts, directory, nullptr) != nullptr) {
+        if (directory != nullptr
+            && find_mount(&mounts, mounts.shares, directory, nullptr) != nullptr) {
             return true;
         }
     }
@@ -173,7 +182,7 @@ storage_locate_path(const char *path, char **root)
     if (*root != nullptr) {
         return g_steal_pointer(&plain);
     }
-    const char *point = find_share(&mounts, plain, &on_share);
+    const char *point = find_mount(&mounts, mounts.shares, plain, &on_share);
     if (point == nullptr
         || (section != nullptr && storage_trust_option(section) == STORAGE_TRUST_ON)) {
         return g_strdup(path);

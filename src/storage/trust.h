@@ -13,6 +13,10 @@
 /** storage_path_is_on_share: also if a link on this host leads there */
 [[nodiscard]] bool storage_path_is_on_share(const char *path);
 
+/** storage_private_mount_of: (transfer full) (nullable): the FUSE mount to which @path leads, if it
+ *  lacks the option allow_other. The kernel then refuses other users even fstat(). */
+char *storage_private_mount_of(const char *path);
+
 /** storage_untrusted_root: (transfer full) (nullable): the storage's directory without a trailing
  *  slash; NULL if @section is NULL or trusted */
 char *storage_untrusted_root(const QSection *section);

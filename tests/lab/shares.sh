@@ -28,10 +28,12 @@ approve() { n sh -c "$(grep -o -m 1 'pvesm approve [^ ]*' <<< "$1" || echo false
 same "$(finding storage-trusted)" "pvesm set nas --trusted 0" "the verdict shows a trusted share"
 
 # --- the conversion, as after an upgrade
+n sh -c 'echo "ide2: $0,media=cdrom" > /etc/pve/qemu-server/713.conf' $work/mount/data
 edit vm before; edit backup before
 n sh -c 'pvesm set nas --delete trusted && rm /etc/pve/priv/hookscripts.json && touch /etc/pve/priv/conversion' &&
     within 60 on node1 test ! -e /etc/pve/priv/conversion
 ok "the storage is converted"
+is "$(n qm config 713; n qm destroy 713)" "*confine: 0*" "a VM with an image on a FUSE mount that only root may use is exempted"
 same "$(finding storage-trusted)" "" "without the mark, it is no finding"
 is "$(n pvesh get /cluster/log)" "*approved the link from*old.raw*" "the log lists what was approved"
 n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "the VM starts with its link"
@@ -73,8 +75,13 @@ done
 n ln -s $work/host/log $nas/new-log
 approve "$(start_with 1 "-serial file:$nas/new-log")" && n qm start 712 > /dev/null && n qm stop 712 > /dev/null && n test -f $work/host/log
 ok "a log is created behind a link after the printed command"
-n sh -c 'truncate -s 1M "$0" && qm set 712 --args -S --scsi0 "$0" --confine 0 && qm start 712 && qm stop 712' $work/mount/disk.raw > /dev/null
-ok "so does a disk on a share that is not a storage"
+n sh -c 'truncate -s 1M $0/mount/disk.raw; mkdir $0/mount/images; pvesm add dir fuse --path $0/mount --content images' $work
+for option in "--scsi0=$work/mount/disk.raw" --scsi0=fuse:0.01 "--ide2=$work/mount/disk.raw,media=cdrom" "--args=-cdrom $work/mount/disk.raw"; do
+    is "$(n qm set 712 "$option")" "*allow_other*confine: 0*" "${option%%=*} is refused on a FUSE mount that only root may use"
+done
+is "$(n qm disk move 710 virtio0 fuse)|$(n qm clone 710 711 --storage fuse)" "*allow_other*|*allow_other*" "so is a move or clone to it"
+n sh -c 'pvesm remove fuse && qm set 712 --args -S --scsi0 "$0" --confine 0 && qm start 712 && qm stop 712' $work/mount/disk.raw > /dev/null
+ok "an exempt VM has a disk there, though that share is not a storage"
 same "$(n cat $work/host/data)" data "the host's file is unchanged"
 
 # --- backups
@@ -104,4 +111,4 @@ n sh -ec 'pvesm add restic vault --repository $0 --password long-enough; vzdump 
 ok "a restic repository on it takes a backup, and restores that"
 
 n sh -c 'pvesh delete /cluster/backup/shares && qm set 710 --delete hookscript && qm destroy 710 && qm destroy 712 && pvesm remove nas &&
-    umount $0/nas/dump $0/nas/snippets $0/mount && rm -r $0' $work > /dev/null; ok "all is removed"
+    umount -l $0/nas/dump $0/nas/snippets $0/mount && rm -r $0' $work > /dev/null; ok "all is removed"

@@ -104,7 +104,7 @@ confine_args_path(const char *option, const GPtrArray *parts, guint index, const
 }
 
 void
-confine_args_add_paths(const GPtrArray *words, GPtrArray *found)
+confine_args_add_paths(const GPtrArray *words, ConfinePath only, GPtrArray *found)
 {
     g_autoptr(GPtrArray) expanded = confine_args_expand(words);
 
@@ -113,8 +113,9 @@ confine_args_add_paths(const GPtrArray *words, GPtrArray *found)
 
         for (guint k = 0; k < parts->len; k++) {
             const char *path;
+            ConfinePath use = confine_args_path(expanded->pdata[i - 1], parts, k, &path);
 
-            if (confine_args_path(expanded->pdata[i - 1], parts, k, &path) != CONFINE_PATH_NONE
+            if (use != CONFINE_PATH_NONE && (only == CONFINE_PATH_NONE || use == only)
                 && path[0] == '/') {
                 g_ptr_array_add(found, g_strdup(path));
             }

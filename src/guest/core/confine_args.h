@@ -36,8 +36,9 @@ typedef struct {
  *  (nullable) whose headers root follows */
 GArray *confine_args_qcow2_images(const char *args);
 
-/** confine_args_add_paths: adds to @found a copy of each absolute path in @words that root opens */
-void confine_args_add_paths(const GPtrArray *words, GPtrArray *found);
+/** confine_args_add_paths: adds to @found a copy of each absolute path in @words that root opens
+ *  @only: their use, or CONFINE_PATH_NONE for all */
+void confine_args_add_paths(const GPtrArray *words, ConfinePath only, GPtrArray *found);
 
 /** confine_args_cause: (nullable): why a confined QEMU cannot use @option with @value, expanded */
 const char *confine_args_cause(const char *option, const char *value);

@@ -96,7 +96,9 @@ check_image(const Cloning *cloning, const GuestImage *image, GError **error)
     g_autofree char *storage = g_strndup(image->volume, strcspn(image->volume, ":"));
     Storage *there =
         storage_get(cloning->set, clone->storage != NULL ? clone->storage : storage, error);
-    if (there == NULL) {
+    if (there == NULL
+        || !guest_check_private_storage(cloning->set, guest_config_main(cloning->file->config),
+                                        image->key, storage_id(there), error)) {
         return false;
     }
     return clone->node == NULL || strcmp(clone->node, cfs_client_node(cloning->call->cfs)) == 0

@@ -438,6 +438,10 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
         return false;
     }
     const char *storage = storage_id(find_target(&disk, &format, NULL));
+    if (!guest_check_private_storage(disk.set, guest_config_main(disk.file->config), move->key,
+                                     storage, error)) {
+        return false;
+    }
     GuestCopy copy = copy_of(&disk, move->kib_s);
     uint64_t bytes = guest_image_size(&copy, move->key, disk.volume, error);
     g_autofree char *volume =

@@ -23,7 +23,7 @@ find_private_backing_file(CfsClient *cfs, uint32_t vmid, const GuestSection *sec
     g_autofree char *file = set != NULL ? guest_find_private_file(set, vmid, section, &key) : NULL;
 
     return file != NULL
-               ? g_strdup_printf("the image of %s names a file that only root may open", key)
+               ? g_strdup_printf("the image of %s is or names a file that only root may open", key)
                : NULL;
 }
 

@@ -445,7 +445,7 @@ has_untrusted_path(const GPtrArray *words)
 {
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
 
-    confine_args_add_paths(words, paths);
+    confine_args_add_paths(words, CONFINE_PATH_NONE, paths);
     for (guint i = 0; i < paths->len; i++) {
         if (passing_path_is_untrusted(paths->pdata[i])) {
             return true;

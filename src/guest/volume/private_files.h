@@ -5,14 +5,15 @@
 /*
  * A qcow2 image can name a backing or data file that root opens only for a VM with `confine: 0`
  * (storage/confined_images.h). These checks read the headers as a start does, so they need a node
- * that has the images.
+ * that has the images. A confined QEMU also cannot use an image on a FUSE mount without
+ * allow_other.
  */
 
 /**
  * guest_find_private_file: in the disks and the `args` of @section
  * @key: (out) (optional) (transfer full): the option that has the image
  *
- * Returns: (transfer full) (nullable): the first such file
+ * Returns: (transfer full) (nullable): the cause for the first such image, with its remedy
  */
 char *guest_find_private_file(StorageSet *set, uint32_t vmid, const GuestSection *section,
                               char **key);
@@ -33,3 +34,8 @@ char *guest_find_private_file(StorageSet *set, uint32_t vmid, const GuestSection
  *  the base of a linked clone if @is_read_only */
 [[nodiscard]] bool guest_check_private_volume(StorageSet *set, uint32_t vmid, const char *volume,
                                               bool is_read_only, GError **error);
+
+/** guest_check_private_storage: the same for a copy of the disk @key of @section on @storage */
+[[nodiscard]] bool guest_check_private_storage(StorageSet *set, const GuestSection *section,
+                                               const char *key, const char *storage,
+                                               GError **error);

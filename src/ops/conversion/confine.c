@@ -54,7 +54,7 @@ convert_vm(const Conversion *conversion, const char *node, uint32_t vmid, bool i
             return exempt(conversion, file, cause, error);
         }
     }
-    return is_checked || strstr(file->text, ".qcow2") == nullptr
+    return is_checked
            || q_set_error(error, Q_ERROR_BUSY, "node '%s' has yet to check the images of its VMs",
                           node);
 }

@@ -50,7 +50,7 @@ add_files(Shares *shares, const GuestSection *section)
         g_hash_table_add(shares->hooks, g_strdup(volume));
     }
     if (words != nullptr) {
-        confine_args_add_paths(words, shares->paths);
+        confine_args_add_paths(words, CONFINE_PATH_NONE, shares->paths);
     }
     for (guint i = 0; drives != nullptr && i < drives->len; i++) {
         const char *file = guest_drive_file(drives->pdata[i]);
