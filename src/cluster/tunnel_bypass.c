@@ -74,9 +74,6 @@ tunnel_bypass_take(GIOStream *tunnel, bool unencrypted, GError **error)
     Offer offer;
     gsize got = 0;
 
-    if (address == NULL) {
-        return tunnel;
-    }
     g_autoptr(GIOStream) owned = tunnel;
     GOutputStream *output = g_io_stream_get_output_stream(tunnel);
     g_strlcpy(padded, address, sizeof padded);

@@ -6,8 +6,7 @@
  * Moves a tunnel (http/upgrade.h) to a connection of its own (peer_stream.h), so that its data does
  * not pass through quorate-proxyd:
  *
- * 1. The request has TUNNEL_BYPASS_HEADER. The response repeats it, unless the node runs an older
- *    version.
+ * 1. The request and the response have TUNNEL_BYPASS_HEADER, which only release 0.5.0 checks.
  * 2. The requesting process sends the address by which it has reached the node. The serving process
  *    listens there, and responds with its port and key.
  * 3. The requesting process tries to connect, and reports through the tunnel whether it has. If
@@ -17,8 +16,7 @@
 #define TUNNEL_BYPASS_LINE TUNNEL_BYPASS_HEADER ": 1\r\n"
 #define TUNNEL_BYPASS_ARGUMENT "bypass" /* of `quorate stream` */
 
-/** tunnel_bypass_expect: notes that the response on @tunnel, which leads to @address, had the
- *  header. */
+/** tunnel_bypass_expect: notes that @tunnel leads to @address, for tunnel_bypass_take(). */
 void tunnel_bypass_expect(GIOStream *tunnel, const char *address);
 
 /**
@@ -39,7 +37,7 @@ const char *tunnel_bypass_problem(GIOStream *stream);
 /**
  * tunnel_bypass_offer:
  * @input_fd, @output_fd: the tunnel. If it is bypassed, they are replaced by /dev/null
- * @expected: the response had the header; if not, the tunnel is used as it is
+ * @expected: false if the descriptors are not a tunnel; they are then used as they are
  *
  * Returns: (transfer full): the stream to use. Errors: Q_ERROR_UNREACHABLE
  */

@@ -91,7 +91,6 @@ ha_host_wanted_timing(const HaHost *host)
     HaTiming timing = host->profile;
 
     if (host->watchdog != NULL) {
-        ha_timing_fit_feed_check(&timing, watchdog_client_feed_check_ms(host->watchdog));
         ha_timing_fit_device(&timing, watchdog_client_timeout_ms(host->watchdog),
                              watchdog_client_granularity_ms(host->watchdog));
     }

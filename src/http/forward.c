@@ -558,9 +558,7 @@ tunnel_is_open(GIOStream *tls, const char *node, GError **error)
         return false;
     }
     if (response->status == 101) {
-        if (http_response_header(response, TUNNEL_BYPASS_HEADER) != NULL) {
-            expect_bypass(tls);
-        }
+        expect_bypass(tls);
         return true;
     }
     g_autoptr(JsonNode) answer =

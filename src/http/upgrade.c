@@ -23,11 +23,8 @@ on_ended(GObject *source, GAsyncResult *result, gpointer data)
 void
 http_tunnel_serve(HttpRequest *request, const char *path, const char *member)
 {
-    bool bypass = http_request_header(request, TUNNEL_BYPASS_HEADER) != NULL;
-    g_autofree char *welcome =
-        g_strconcat("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
-                    "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n",
-                    bypass ? TUNNEL_BYPASS_LINE : "", "\r\n", NULL);
+    static const char welcome[] = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
+                                  "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n" TUNNEL_BYPASS_LINE "\r\n";
     g_autoptr(GSubprocessLauncher) launcher = g_subprocess_launcher_new(G_SUBPROCESS_FLAGS_NONE);
     g_autoptr(GByteArray) unread = NULL; /* nothing: the other side waits for our word */
     g_autoptr(GIOStream) stream = http_request_take(request, &unread);
@@ -40,9 +37,8 @@ http_tunnel_serve(HttpRequest *request, const char *path, const char *member)
     fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_NONBLOCK);
     g_subprocess_launcher_take_stdin_fd(launcher, fcntl(fd, F_DUPFD_CLOEXEC, 3));
     g_subprocess_launcher_take_stdout_fd(launcher, fcntl(fd, F_DUPFD_CLOEXEC, 3));
-    g_autoptr(GSubprocess) child =
-        g_subprocess_launcher_spawn(launcher, &cause, "quorate", "stream", path, member,
-                                    bypass ? TUNNEL_BYPASS_ARGUMENT : NULL, NULL);
+    g_autoptr(GSubprocess) child = g_subprocess_launcher_spawn(
+        launcher, &cause, "quorate", "stream", path, member, TUNNEL_BYPASS_ARGUMENT, NULL);
     if (child == NULL) {
         q_warn("cannot serve a tunnel from node '%s': %s", member, cause->message);
         return;

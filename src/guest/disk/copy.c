@@ -528,10 +528,8 @@ settle_drive(const GuestCopy *copy, GuestFile *file, const char *key, const Effe
     bool pivots = effect->target != NULL && g_strcmp0(named, effect->target) == 0;
     g_autoptr(GError) cause = NULL;
 
-    /* A note of an older release does not name the volumes. */
-    if ((effect->target == NULL && !check_image(copy, key, error))
-        || !(pivots ? mirror_pivot(call->vmid, copy->section, key, &failure, error)
-                    : end_job(call, key, &failure, error))
+    if (!(pivots ? mirror_pivot(call->vmid, copy->section, key, &failure, error)
+                 : end_job(call, key, &failure, error))
         || !close_nodes(call, key, error)) {
         return false;
     }

@@ -17,7 +17,7 @@
 /**
  * GuestAsk: one request to the target node, over whatever connects the nodes.
  * @begin: start the incoming task there; else look: what the node offers, and what the task says
- * @parameters: (transfer none): a look may take out what the target does not know
+ * @parameters: (transfer none)
  *
  * Returns: (transfer full): the answer to a look, an empty object to a begin
  */
@@ -50,7 +50,7 @@ typedef struct {
     bool online;           /* a running guest may be moved */
     bool force;            /* a stopped one also if it uses devices of this node */
     bool postcopy;         /* if it does not converge: it may go ahead of its memory (S50) */
-    bool insecure;         /* memory is not encrypted, if the target supports that */
+    bool insecure;         /* memory is not encrypted */
     double max_downtime_s; /* up to which the allowed downtime rises */
     bool has_max_downtime; /* the user has set that, so it also ends a slow switchover */
     int64_t bwlimit_kib_s; /* 0: none */
@@ -107,7 +107,7 @@ typedef struct {
     const char *address;  /* of this node, where the stream is taken */
     const char *machine;  /* type that the guest runs with */
     const char *nets_mtu; /* (nullable): as in GuestHardware */
-    const char *cpu;      /* (nullable): likewise; an older source does not send it */
+    const char *cpu;      /* (nullable): likewise */
     bool kvm;             /* it runs with KVM */
     bool is_padded;       /* as in GuestHardware */
     bool paused;          /* by its user, and is to stay so */

@@ -32,7 +32,6 @@ struct WatchdogClient {
 
     bool armed;
     uint32_t timeout_ms, granularity_ms;
-    int feed_check_ms;
     uint32_t wish_ms;   /* for the timeout; 0: none */
     HaGeneration owner; /* of the newest promise that was kept */
     HaTime deadline;
@@ -132,10 +131,9 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
 {
     client->timeout_ms = answer->timeout_ms;
     client->granularity_ms = answer->granularity_ms;
-    client->feed_check_ms = (int)answer->feed_check_ms;
     client->armed = answer->timeout_ms > 0;
     client->wants_reset = client->wants_reset && client->asked.verb != WATCHDOG_RESET;
-    /* A watchdogd of the first release refuses these. */
+    /* A refusal of these is not a fault of the device. */
     if (client->asked.verb == WATCHDOG_TIMEOUT || client->asked.verb == WATCHDOG_RESET) {
         client->asked.verb = 0;
         send_promise(client);
@@ -344,12 +342,6 @@ watchdog_client_granularity_ms(const WatchdogClient *client)
     return client->granularity_ms;
 }
 
-int
-watchdog_client_feed_check_ms(const WatchdogClient *client)
-{
-    return client->feed_check_ms;
-}
-
 const char *
 watchdog_client_why(const WatchdogClient *client)
 {
@@ -408,7 +400,6 @@ watchdog_client_new(const char *socket_path, const char *deadlines_path, Watchdo
     client->news = news;
     client->data = data;
     client->context = g_main_context_ref_thread_default();
-    client->feed_check_ms = WATCHDOG_CHECK_MS; /* until watchdogd has responded */
     client->fd = -1;
     if (!open_socket(client)) {
         client->retry = attach(client, g_timeout_source_new(RETRY_MS), on_retry);

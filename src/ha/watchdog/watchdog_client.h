@@ -29,7 +29,6 @@ bool
 watchdog_client_open(const WatchdogClient *client); /* the device is armed, as far as we know */
 int watchdog_client_timeout_ms(const WatchdogClient *client);     /* H; 0: closed or unknown */
 int watchdog_client_granularity_ms(const WatchdogClient *client); /* g */
-int watchdog_client_feed_check_ms(const WatchdogClient *client);  /* f */
 const char *watchdog_client_why(const WatchdogClient *client);    /* of the last refusal, or NULL */
 
 /** watchdog_client_reason: the status of a response, in words. */

@@ -10,7 +10,7 @@
  *   shortest_ms the least H that the device and the settings allow
  *   late_ms     g at the present timeout, or at the base timeout while it is closed
  *   source      of late_ms: "driver", "configured" or "measured"
- *   check_ms    f; absent in earlier releases
+ *   check_ms    f
  *   assumed_ms  the g with which the device is fed: that of an earlier watchdogd, until the
  *               deadlines leave room for late_ms
  *   test        the last measurement, if there is one (watchdog_measure.h)

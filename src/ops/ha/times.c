@@ -76,7 +76,6 @@ add_node(CfsClient *cfs, HaTimes *times, const char *name)
     node->watchdog = ha_watchdog_report(cfs, name);
     node->wanted = times->configured;
     if (node->watchdog != NULL) {
-        ha_timing_fit_feed_check(&node->wanted, (int)q_json_int(node->watchdog, "check_ms", 0));
         ha_timing_fit_device(&node->wanted, (int)q_json_int(node->watchdog, "shortest_ms", 0),
                              (int)q_json_int(node->watchdog, "late_ms", 0));
     }

@@ -18,7 +18,7 @@ parse_mode(JsonObject *json)
     if (q_json_bool(json, "resync", false)) {
         return q_json_string(json, "session", NULL) != NULL ? RECEIVE_SESSION : RECEIVE_RESYNC;
     }
-    return q_json_bool(json, "in-place", false) ? RECEIVE_IN_PLACE : RECEIVE_STAGED;
+    return RECEIVE_STAGED;
 }
 
 static bool
@@ -92,12 +92,6 @@ begin_decide(const BeginRequest *request, const BeginFacts *facts)
     }
     return request->kind == BEGIN_END_JOB && facts->has_replica ? BEGIN_DO_FORGET
                                                                 : BEGIN_DO_DISPOSE;
-}
-
-ReceiveMode
-begin_receive_mode(const BeginRequest *request, bool is_migration)
-{
-    return request->mode == RECEIVE_IN_PLACE && !is_migration ? RECEIVE_STAGED : request->mode;
 }
 
 bool

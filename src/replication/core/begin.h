@@ -15,16 +15,15 @@ typedef enum {
 
 /* How the target writes to a volume of which it has a complete replica. */
 typedef enum {
-    RECEIVE_STAGED,   /* beside it, until all changes have arrived */
-    RECEIVE_IN_PLACE, /* for a migration, which does not need the previous state */
-    RECEIVE_RESYNC,   /* in place, with an undo */
-    RECEIVE_SESSION,  /* likewise, and the VM's writes come among those of the run */
+    RECEIVE_STAGED,  /* beside it, until all changes have arrived */
+    RECEIVE_RESYNC,  /* in place, with an undo */
+    RECEIVE_SESSION, /* likewise, and the VM's writes come among those of the run */
 } ReceiveMode;
 
 typedef struct {
     JsonObject *json; /* owns all strings and arrays below */
     BeginKind kind;
-    ReceiveMode mode;     /* as requested; see begin_receive_mode() */
+    ReceiveMode mode;
     JsonArray *volumes;   /* of BEGIN_SEND: objects */
     JsonArray *absent;    /* (nullable): IDs of the VM's volumes that the source lacks */
     int64_t serial;       /* in the VM's disk history, or 0 */
@@ -63,6 +62,4 @@ typedef enum {
 
 BeginAction begin_decide(const BeginRequest *request, const BeginFacts *facts);
 
-/** begin_receive_mode: a job's replica is never overwritten without an undo. */
-ReceiveMode begin_receive_mode(const BeginRequest *request, bool is_migration);
 bool receive_mode_has_undo(ReceiveMode mode);

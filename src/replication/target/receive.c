@@ -288,7 +288,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
         replica_yield(receiver->replica);
     }
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
-    receiver->mode = begin_receive_mode(&receiver->begin, receiver->is_migration);
+    receiver->mode = receiver->begin.mode;
     if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, error)
         || !receive_check_unlocked(receiver, receive_is_expected(receiver), error)) {
         return false;
@@ -310,7 +310,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
     }
     g_autofree char *generation = g_strdup(receiver->replica->now.id);
     int64_t seq = receiver->replica->now.seq;
-    if (receiver->mode == RECEIVE_IN_PLACE || receive_mirrors_move(receiver)) {
+    if (receive_mirrors_move(receiver)) {
         replica_open(receiver->replica);
     }
     replica_begin(receiver->replica, receiver->source, volids);

@@ -127,11 +127,9 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
                      q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
     receiver->replica->next.position =
         data_position_parse(q_json_string(request, "position", NULL));
-    if (receiver->mode == RECEIVE_IN_PLACE || is_mirrored) {
+    if (is_mirrored) {
         replica_applied(receiver->replica); /* there is nothing beside it */
         replica_mark(receiver->replica, receiver->set);
-    }
-    if (is_mirrored) {
         replica_begin_session(receiver->replica, receiver->begin.session);
     }
     if (!replica_write(receiver->replica, error)) {

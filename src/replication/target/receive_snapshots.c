@@ -36,7 +36,7 @@ receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GE
         return true;
     }
     /* A QEMU that waits for the guest would keep the image that a stage replaces. */
-    if (receiver->mode == RECEIVE_IN_PLACE || guest_running(receiver->vmid)) {
+    if (guest_running(receiver->vmid)) {
         volume->declined = "the disk is open there";
         return true;
     }

@@ -226,7 +226,7 @@ test_more_streams_than_ports(void)
 /* ------------------------------------------------------------------ tunnels */
 
 typedef struct {
-    const char *address; /* NULL: one of the nodes runs an older version */
+    const char *address;
     bool is_bypassed;
     int fd;
 } Tunnel;
@@ -236,13 +236,13 @@ offer(gpointer data)
 {
     const Tunnel *tunnel = data;
 
-    return tunnel_bypass_offer(tunnel->fd, tunnel->fd, tunnel->address != NULL, NULL);
+    return tunnel_bypass_offer(tunnel->fd, tunnel->fd, true, NULL);
 }
 
 static void
 test_tunnels(void)
 {
-    Tunnel cases[] = { { LOOPBACK, true }, { NULL, false }, { "no address", false } };
+    Tunnel cases[] = { { LOOPBACK, true }, { "no address", false } };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         int fds[2];
@@ -250,17 +250,14 @@ test_tunnels(void)
         g_assert_cmpint(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), ==, 0);
         g_autoptr(GSocket) socket = g_socket_new_from_fd(fds[0], NULL);
         GIOStream *tunnel = G_IO_STREAM(g_socket_connection_factory_create_connection(socket));
-        if (cases[i].address != NULL) {
-            tunnel_bypass_expect(tunnel, cases[i].address);
-        }
+        tunnel_bypass_expect(tunnel, cases[i].address);
         cases[i].fd = fds[1];
         GThread *thread = g_thread_new("offer", offer, &cases[i]);
         g_auto(Pair) pair = { .client = tunnel_bypass_take(tunnel, false, NULL) };
         pair.server = g_thread_join(thread);
 
         g_assert_cmpint(peer_stream_socket(pair.client) != NULL, ==, cases[i].is_bypassed);
-        g_assert_cmpint(tunnel_bypass_problem(pair.client) != NULL, ==,
-                        cases[i].address != NULL && !cases[i].is_bypassed);
+        g_assert_cmpint(tunnel_bypass_problem(pair.client) != NULL, ==, !cases[i].is_bypassed);
         write_all(pair.client, SECRET, strlen(SECRET));
         expect(pair.server, SECRET, strlen(SECRET));
         close(fds[1]);

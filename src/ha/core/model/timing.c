@@ -205,13 +205,6 @@ ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GEr
 }
 
 void
-ha_timing_fit_feed_check(HaTiming *timing, int check_ms)
-{
-    timing->feed_check_ms = MAX(timing->feed_check_ms, check_ms);
-    ha_timing_fit_device(timing, 0, 0);
-}
-
-void
 ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
 {
     HaTiming *t = timing;

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/error.h"
 
-#define WATCHDOG_FEED_MS 250 /* between two feeds; also the f of releases that report none */
+#define WATCHDOG_FEED_MS 250 /* between two feeds; also the f of the profile `classic` */
 #define WATCHDOG_CHECK_MS 50 /* f of S38: the interval when the latest allowed feed is near */
 
 /*
@@ -61,10 +61,6 @@ bool ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing
 /** ha_timing_fit_device: raises W and L as far as a node's watchdog needs it. @timeout_ms: H as
  *  read back, 0 if the device is closed. @late_ms: g. */
 void ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms);
-
-/** ha_timing_fit_feed_check: raises W and L as far as a node's watchdogd needs it. @check_ms: the f
- *  that it reports. */
-void ha_timing_fit_feed_check(HaTiming *timing, int check_ms);
 
 /** ha_timing_device_ms: the longest H that costs no failover time when K is @local_end_ms. */
 int ha_timing_device_ms(const HaTiming *timing, int local_end_ms);

@@ -224,7 +224,14 @@ test_change_while_held(void)
     g_assert_cmpint(holder.now_ms - shortened_ms, ==, 60000);
 }
 
-/* Beside a watchdogd that checks every 250 ms, the times are those of its release. */
+static void
+set_feed_check(HaTiming *timing, int check_ms)
+{
+    timing->feed_check_ms = MAX(timing->feed_check_ms, check_ms);
+    ha_timing_fit_device(timing, 0, 0);
+}
+
+/* With an f of 250 ms, the times are those of the grants that early releases have stored. */
 static void
 test_earlier_watchdogd(void)
 {
@@ -236,7 +243,7 @@ test_earlier_watchdogd(void)
         HaTiming timing;
 
         g_assert_true(ha_timing("fast", NULL, &timing, NULL));
-        ha_timing_fit_feed_check(&timing, rows[i].check_ms);
+        set_feed_check(&timing, rows[i].check_ms);
         g_assert_true(ha_timing_check(&timing, NULL));
         g_assert_cmpint(timing.local_end_ms, ==, 4000);
         g_assert_cmpint(timing.fires_ms, ==, rows[i].w);
@@ -265,9 +272,9 @@ test_adopt_other_release(void)
 
         g_test_message("row %zu", i);
         g_assert_true(ha_timing(rows[i].granted, NULL, &granted, NULL));
-        ha_timing_fit_feed_check(&granted, rows[i].granted_check_ms);
+        set_feed_check(&granted, rows[i].granted_check_ms);
         g_assert_true(ha_timing(rows[i].wanted, NULL, &holder.wanted, NULL));
-        ha_timing_fit_feed_check(&holder.wanted, rows[i].wanted_check_ms);
+        set_feed_check(&holder.wanted, rows[i].wanted_check_ms);
         holder.record.times = (HaLeaseTimes){ granted.local_end_ms, .lapse_ms = granted.lapse_ms };
         holder.timing = holder.wanted;
         HaTime heard = ha_retime_adopt(&holder.retime, &holder.timing, &holder.record,

@@ -59,21 +59,18 @@ test_modes(void)
 {
     static const struct {
         const char *message;
-        bool is_migration;
         ReceiveMode mode;
     } cases[] = {
-        { "{'volumes':[],'in-place':true}", false, RECEIVE_STAGED },
-        { "{'volumes':[],'in-place':true}", true, RECEIVE_IN_PLACE },
-        { "{'volumes':[],'in-place':false,'resync':false}", true, RECEIVE_STAGED },
-        { "{'volumes':[],'resync':true}", false, RECEIVE_RESYNC },
-        { "{'volumes':[],'resync':true,'session':'s'}", false, RECEIVE_SESSION },
+        { "{'volumes':[],'resync':false}", RECEIVE_STAGED },
+        { "{'volumes':[],'resync':true}", RECEIVE_RESYNC },
+        { "{'volumes':[],'resync':true,'session':'s'}", RECEIVE_SESSION },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         BeginRequest request;
 
         g_assert_true(parse(cases[i].message, &request, NULL));
-        g_assert_cmpint(begin_receive_mode(&request, cases[i].is_migration), ==, cases[i].mode);
+        g_assert_cmpint(request.mode, ==, cases[i].mode);
         begin_request_clear(&request);
     }
 }
