@@ -32,7 +32,6 @@ typedef enum {
  * nodes. */
 typedef enum {
     Q_REASON_MISSING_OBJECT, /* as Q_ERROR_NOT_FOUND, but reported with another code */
-    Q_REASON_VM_ELSEWHERE,   /* the VM's configuration is in another node's directory */
     Q_REASON_STORAGE_FAULT,  /* a storage as a whole cannot be used */
     Q_REASON_CONTENT_TYPE,   /* a file does not fit its content type, or the storage lacks that */
     Q_REASON_LOGIN_REFUSED,  /* wrong credentials */

@@ -7,7 +7,6 @@ static const struct {
     bool is_public;
 } reasons[Q_REASONS] = {
     [Q_REASON_MISSING_OBJECT] = { "missing-object" },
-    [Q_REASON_VM_ELSEWHERE]   = { "vm-elsewhere" },
     [Q_REASON_STORAGE_FAULT]  = { "storage-fault" },
     [Q_REASON_CONTENT_TYPE]   = { "content-type" },
     [Q_REASON_LOGIN_REFUSED]  = { "login-refused" },

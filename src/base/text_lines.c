@@ -19,7 +19,7 @@ q_text_from(const void *data, size_t size)
 }
 
 char **
-q_text_split(GStringChunk *strings, const char *text)
+q_text_split_verbatim(GStringChunk *strings, const char *text)
 {
     text = q_text_skip_mark(text != NULL ? text : "");
     char *rest = *text != '\0' ? g_string_chunk_insert(strings, text) : NULL;
@@ -27,15 +27,23 @@ q_text_split(GStringChunk *strings, const char *text)
     GPtrArray *lines = g_ptr_array_new();
 
     while (rest != NULL) {
-        char *line = strsep(&rest, separator);
-
-        for (char *end = strchr(line, '\0'); end > line && end[-1] == '\r'; end--) {
-            end[-1] = '\0';
-        }
-        g_ptr_array_add(lines, line);
+        g_ptr_array_add(lines, strsep(&rest, separator));
     }
     g_ptr_array_add(lines, NULL);
     return (char **)g_ptr_array_free(lines, FALSE);
+}
+
+char **
+q_text_split(GStringChunk *strings, const char *text)
+{
+    char **lines = q_text_split_verbatim(strings, text);
+
+    for (char **line = lines; *line != NULL; line++) {
+        for (char *end = strchr(*line, '\0'); end > *line && end[-1] == '\r'; end--) {
+            end[-1] = '\0';
+        }
+    }
+    return lines;
 }
 
 static bool

@@ -13,6 +13,9 @@ const char *q_text_skip_mark(const char *text); /* borrowed: what follows a byte
  */
 char **q_text_split(GStringChunk *strings, const char *text);
 
+/** q_text_split_verbatim: the same, but a line keeps the '\r' of its CRLF, for an edit to copy. */
+char **q_text_split_verbatim(GStringChunk *strings, const char *text);
+
 /**
  * q_text_lines: the lines of a configuration file, as whoever wrote it saw them
  * @text: (nullable): %NULL is ""

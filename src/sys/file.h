@@ -16,7 +16,8 @@ bool q_file_write_atomic(const char *path, const void *data, size_t length, mode
 void q_file_forget_attempts(const char *path);
 
 /** q_file_read: Returns: (transfer full): the content, NUL-terminated; NULL with Q_ERROR_FULL if it
- *  is longer than @max_bytes. @length is optional: without it, it is text (q_text_from). */
+ *  is longer than @max_bytes. @length is optional: without it, a byte order mark and NULs are
+ *  dropped, and UTF-16 is refused. Other bytes stay; q_file_read_utf8() checks them. */
 char *q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error);
 
 /** q_file_read_or_empty: (transfer full): a text file of /proc or /sys; "" if it cannot be read */

@@ -38,8 +38,8 @@ JsonObject *cfs_client_call(CfsClient *client, const char *op, JsonObject *argum
                             int timeout_ms, GError **error);
 
 /** cfs_read: Returns: (transfer full): the content, NUL-terminated behind its end; NULL with
- *  Q_ERROR_NOT_FOUND. @version is optional; so is @length, without which it is text (q_text_from).
- */
+ *  Q_ERROR_NOT_FOUND. @version is optional; so is @length, without which the content is text, and
+ *  another encoding than UTF-8 is Q_ERROR_INVALID (cfs_text_decode). */
 char *cfs_read(CfsClient *client, const char *path, uint64_t *version, size_t *length,
                GError **error);
 

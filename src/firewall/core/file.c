@@ -5,8 +5,6 @@
 #include "firewall/core/options.h"
 #include "firewall/core/set.h"
 
-#define BOM "\xef\xbb\xbf"
-
 typedef struct {
     FwFile *file;
     FwSection *section; /* NULL before the first header and below a bad one */
@@ -340,18 +338,13 @@ index_items(FwFile *file)
 static void
 split_lines(FwFile *file, const char *text)
 {
-    file->has_bom = g_str_has_prefix(text, BOM);
-    file->has_crlf = strstr(text, "\r\n") != NULL;
-    file->buffer = g_strdup(text + (file->has_bom ? strlen(BOM) : 0));
-    file->lines = g_ptr_array_new();
+    g_autofree char **lines = q_text_split_verbatim(file->strings, text);
 
-    const char *separator = strchr(text, '\n') != NULL ? "\n" : "\r";
-    for (char *line = file->buffer; *line != '\0';) {
-        g_ptr_array_add(file->lines, line);
-        line += strcspn(line, separator);
-        if (*line != '\0') {
-            *line++ = '\0';
-        }
+    file->has_bom = q_text_skip_mark(text) != text;
+    file->has_crlf = strstr(text, "\r\n") != NULL;
+    file->lines = g_ptr_array_new();
+    for (char **line = lines; *line != NULL && (**line != '\0' || line[1] != NULL); line++) {
+        g_ptr_array_add(file->lines, *line);
     }
 }
 
@@ -402,7 +395,6 @@ file_clear(gpointer data)
     g_array_unref(file->ignored);
     g_ptr_array_unref(file->lines);
     g_string_chunk_free(file->strings);
-    g_free(file->buffer);
 }
 
 FwFile *

@@ -61,7 +61,6 @@ struct FwFile {
     GHashTable *option_names, *alias_names; /* -> FwItem */
     GHashTable *set_names, *group_names;    /* -> FwSection */
 
-    char *buffer;
     GStringChunk *strings;
 };
 
