@@ -124,7 +124,7 @@ run_command(const CliProgram *program, const CliCommand *command, char **argv)
     } else if (!parsed) {
         status = wrong_usage(program, command, error);
         cli_print_hint(cli_hint_option(command->method, options.unknown));
-    } else if (geteuid() != 0 && (command->flags & CLI_ANY_USER) == 0) {
+    } else if (geteuid() != 0) {
         fprintf(stderr, "please run as root\n");
         status = 1;
     } else {

@@ -15,7 +15,6 @@ typedef int (*CliShow)(const CliCall *call, JsonNode *answer);
 typedef enum {
     CLI_ON_THIS_NODE = 1 << 0, /* the method's .on_node parameter is this node unless given */
     CLI_HIDDEN = 1 << 1,       /* not in help and completion */
-    CLI_ANY_USER = 1 << 2,     /* does not need root */
     CLI_NO_DIGEST = 1 << 3,    /* the file's digest is not shown, in no format */
     CLI_FINDS_NODE = 1 << 4,   /* .prepare sets the method's .on_node parameter unless given */
     CLI_KEEPS_ORDER = 1 << 5,  /* the table is not sorted by its first column */

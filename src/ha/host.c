@@ -50,9 +50,7 @@ step(HaHost *host)
     int64_t began_ms = q_clock_boot_ms();
 
     ha_host_try_device(host);
-    host->in_step = true;
     host->calls.step(&host->env, host->manager);
-    host->in_step = false;
     ha_host_end_renewals(host, began_ms);
     ha_host_retime(host);
     ha_host_publish_watchdog(host, false);

@@ -47,7 +47,6 @@ struct HaHost {
     int timer_fd;
     guint timer_source;
     int news_fd; /* eventfd by which the lease thread asks for a step */
-    bool in_step;
     bool terminated, patient;
     int64_t terminated_ms;
 

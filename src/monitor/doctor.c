@@ -712,14 +712,8 @@ monitor_doctor_upgrade(UpgradeFrom from, GError **error)
 }
 
 JsonObject *
-monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
-{
-    return monitor_doctor_then(cfs, view, NULL, NULL, error);
-}
-
-JsonObject *
-monitor_doctor_then(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doctor, gpointer data),
-                    gpointer data, GError **error)
+monitor_doctor(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doctor, gpointer data),
+               gpointer data, GError **error)
 {
     g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
 

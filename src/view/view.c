@@ -13,8 +13,7 @@ enum {
     SYNC_MAX_MS = 1000, /* then an answer may be a moment old */
     FIGURES_MS = 2000,  /* between two looks at what the nodes sampled */
     LOG_MS = 2000,      /* between two looks at the cluster's log, while somebody listens */
-    LOG_ENTRIES = 50,
-    SILENCE_MS = 250, /* between two looks for nodes that are not heard, likewise */
+    SILENCE_MS = 250,   /* between two looks for nodes that are not heard, likewise */
 };
 
 /* ------------------------------------------------------------------ refreshing */

@@ -169,8 +169,6 @@ disk_load(Replica *r, const ReplicaSetup *setup, GError **error)
     }
     r->visible = state_copy(r->accepted);
     r->visible_known = undo->len == 0;
-    r->log_floor_sequence = r->accepted->sequence;
-    r->log_floor_epoch = r->installed.number;
     if (tip != NULL)
         r->durable =
             (Durable){ r->promised, r->installed, r->accepted->sequence, r->accepted->history };

@@ -86,11 +86,8 @@ epoch_install(Replica *r, State *state, GPtrArray *deltas, bool keep_aside)
     g_queue_init(&r->pending);
     disk_forget_undo(r);
     r->keep_aside = r->keep_aside || keep_aside;
-    if (deltas == NULL) {
+    if (deltas == NULL)
         order_log_clear(r);
-        r->log_floor_sequence = state->sequence;
-        r->log_floor_epoch = r->plan->epoch.number;
-    }
     r->adopt = true;
     r->visible_known = false; /* until the epoch opens */
     after_install(r);

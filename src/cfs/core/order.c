@@ -48,10 +48,6 @@ order_log(Replica *r, LogItem item)
     r->log_bytes += item.body == NULL ? 0 : g_bytes_get_size(item.body);
     while (r->log.length > LOG_ITEMS_MAX || r->log_bytes > LOG_BYTES_MAX) {
         LogItem *old = g_queue_pop_head(&r->log);
-        if (old->is_mark)
-            r->log_floor_epoch = old->epoch.number;
-        else
-            r->log_floor_sequence = old->sequence;
         r->log_bytes -= old->body == NULL ? 0 : g_bytes_get_size(old->body);
         log_item_free(old);
     }

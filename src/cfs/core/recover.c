@@ -178,8 +178,6 @@ recover_begin(Replica *r, const char *const *lost)
     g_queue_init(&r->pending);
     disk_forget_undo(r);
     order_log_clear(r);
-    r->log_floor_sequence = r->accepted->sequence;
-    r->log_floor_epoch = r->installed.number;
     r->visible_known = false; /* until the epoch of the new lineage opens */
     r->whole = r->keep_aside = true;
     order_reload_config(r);

@@ -153,7 +153,6 @@ typedef enum {
     NOTICE_CONFIG,       /* text: the voters that count from now on */
     NOTICE_BAD_MESSAGE,  /* node; text: why it was dropped */
     NOTICE_LOCK_EXPIRED, /* text: path of a lock folder removed after 120 s */
-    NOTICE_FOREIGN,      /* node: a member of another cluster or lineage */
 } NoticeKind;
 
 typedef struct {

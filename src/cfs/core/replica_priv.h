@@ -55,7 +55,6 @@
 #define STREAM_MAX (64 * 1024 * 1024) /* what a learner holds back while it fetches */
 #define LOG_ITEMS_MAX 8192
 #define LOG_BYTES_MAX (8 * 1024 * 1024)
-#define SENDERS_MAX 128 /* nodes with half a message */
 
 /** A node of the present view, and what it said in it. */
 typedef struct {
@@ -321,8 +320,6 @@ struct Replica {
     GQueue pending; /* Pending */
     GQueue log;     /* LogItem */
     size_t log_bytes;
-    uint64_t log_floor_sequence; /* the log begins after these */
-    uint64_t log_floor_epoch;
 
     /* disk */
     Durable durable, writing;

@@ -80,9 +80,6 @@ log_notice(CfsHost *host, NoticeKind kind, uint32_t node, uint64_t number, const
     case NOTICE_LOCK_EXPIRED:
         q_notice("lock '%s' was not refreshed for 120 s: removed", text);
         break;
-    case NOTICE_FOREIGN:
-        q_warn("node %u belongs to another cluster or lineage and is ignored: %s", node, text);
-        break;
     }
 }
 

@@ -99,14 +99,6 @@ guest_cpu_is_passthrough(const char *cpu)
     return q_is_word_of("host max", model);
 }
 
-char *
-guest_cpu_unpinned(const char *cpu)
-{
-    const char *pins = strstr(cpu, GUEST_CPU_PINNED);
-
-    return pins != NULL ? g_strndup(cpu, (gsize)(pins - cpu)) : g_strdup(cpu);
-}
-
 /* The name that QEMU reports for a feature with several spellings. @name is changed. */
 static const char *
 canonical_name(char *name)

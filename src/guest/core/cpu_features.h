@@ -32,7 +32,6 @@ GPtrArray *guest_cpu_feature_names(JsonObject *properties);
 
 char *guest_cpu_model_of(const char *cpu);      /* (transfer full) */
 bool guest_cpu_is_passthrough(const char *cpu); /* `host` or `max` */
-char *guest_cpu_unpinned(const char *cpu);      /* (transfer full) */
 char *guest_cpu_disabled(const char *cpu); /* (transfer full): its "-feature"s, between blanks */
 
 /**

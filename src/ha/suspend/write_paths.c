@@ -89,12 +89,6 @@ storage_map_new(const char *storage_cfg)
     return map;
 }
 
-StorageMap *
-storage_map_ref(StorageMap *map)
-{
-    return g_atomic_rc_box_acquire(map);
-}
-
 static void
 map_clear(gpointer data)
 {

@@ -18,7 +18,6 @@ typedef struct {
 } StorageMap;
 
 StorageMap *storage_map_new(const char *storage_cfg); /* (nullable) */
-StorageMap *storage_map_ref(StorageMap *map);
 void storage_map_unref(StorageMap *map);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageMap, storage_map_unref)
 

@@ -99,7 +99,7 @@ JsonObject *
 verdict_check(CfsClient *cfs, ClusterView *view, GError **error)
 {
     JsonObject *verdict = NULL;
-    JsonObject *result = monitor_doctor_then(cfs, view, judge, &verdict, error);
+    JsonObject *result = monitor_doctor(cfs, view, judge, &verdict, error);
 
     if (result != NULL) {
         json_object_set_object_member(result, "verdict", verdict);

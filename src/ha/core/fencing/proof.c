@@ -18,20 +18,6 @@ ha_proof_of_death(const HaRun *run, const HaLeaseView *lease, const char *boot)
     return HA_ALIVE;
 }
 
-const char *
-ha_proof_text(HaProof proof)
-{
-    static const char *const texts[] = {
-        [HA_ALIVE] = "nothing proves that it has stopped",
-        [HA_DEAD_NO_RECORD] = "it has no run record",
-        [HA_DEAD_GUARD] = "the lease that protected it has expired",
-        [HA_DEAD_POWER] = "its node's power was cut",
-        [HA_DEAD_OTHER_BOOT] = "its node has booted again",
-        [HA_DEAD_STATED] = "an administrator confirmed that it has stopped",
-    };
-    return texts[proof];
-}
-
 bool
 ha_run_is_kept(const HaRun *run, const HaLeaseView *lease)
 {

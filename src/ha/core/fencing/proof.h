@@ -19,7 +19,6 @@ typedef enum {
  * S34, all of it: "not a member" and "not seen for a while" prove nothing.
  */
 HaProof ha_proof_of_death(const HaRun *run, const HaLeaseView *lease, const char *boot);
-const char *ha_proof_text(HaProof proof);
 
 /**
  * ha_run_is_kept: somebody answers for it: nobody promised to end it (S33), or its guard is a lease

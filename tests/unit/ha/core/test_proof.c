@@ -39,7 +39,6 @@ test_cases(void)
         g_test_message("%s", cases[i].what);
         g_assert_cmpint(ha_proof_of_death(cases[i].run, cases[i].lease, cases[i].boot), ==,
                         cases[i].proof);
-        g_assert_nonnull(ha_proof_text(cases[i].proof));
     }
 }
 
