@@ -4,7 +4,7 @@ export interface Decision {
     at_s: number;
     node: string;
     events: string[];
-    /** the events in plain words; absent from a node before 0.3.0 */
+    /** the events in plain words */
     sentences?: string[];
     /** its master did not learn whether it took effect */
     unconfirmed?: number;

@@ -46,14 +46,13 @@ export interface Loss {
 }
 export interface Safety {
     summary: string;
-    /** overcommitted, risks, doubts: absent on a node of an older release */
     one: {
         ok: number;
         losses: Loss[];
-        overcommitted?: { nodes: string[]; node: string }[];
-        risks?: { nodes: string[]; sid: string; why: string }[];
+        overcommitted: { nodes: string[]; node: string }[];
+        risks: { nodes: string[]; sid: string; why: string }[];
     };
-    doubts?: string[];
+    doubts: string[];
     two?: { ok: number; losses: Loss[] };
     unknown: string[];
     fencing: HaRow[];

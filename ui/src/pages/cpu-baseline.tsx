@@ -20,7 +20,7 @@ export const commonCpuText = (model?: string): string | undefined =>
 
 function remark(row: NodeCpu): string {
     if (row.counted) return row.lacking ?? '';
-    return row.vendor ? t('Not counted: no KVM') : t('Not counted: offline, or an older version');
+    return row.vendor ? t('Not counted: no KVM') : t('Not counted: offline, or its CPU is unknown');
 }
 
 export function CpuBaseline() {

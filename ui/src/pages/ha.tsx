@@ -182,7 +182,7 @@ export function HaStatus() {
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid: row.sid! }),
         });
-    const promised = safety.value?.one.ok === 1 && !safety.value.one.overcommitted?.length;
+    const promised = safety.value?.one.ok === 1 && !safety.value.one.overcommitted.length;
     return (
         <>
             {safety.value && (

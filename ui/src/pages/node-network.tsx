@@ -141,7 +141,6 @@ function Pending({ node, diff, reload }: { node: string; diff: string; reload: (
             ],
             submit: async ({ dry, force, timeout }) => {
                 await ifCurrent();
-                /* A node of an older release refuses these parameters, so unset ones are left out. */
                 const upid = await call('PUT /nodes/{node}/network', {
                     node,
                     ...(dry === '1' && { 'dry-run': true }),

@@ -75,7 +75,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const running = here.filter((guest) => guest.status === 'running');
     const bare = running.filter((guest) => !guest.hastate).length;
     const down: WhatIf['unplaced'][number] | undefined = plan.unplaced[0];
-    const overcommits = safety.value?.one.overcommitted?.some((row) => row.nodes.includes(node));
+    const overcommits = safety.value?.one.overcommitted.some((row) => row.nodes.includes(node));
     const doubt = running.length > bare ? recoveryDoubt(node) : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
@@ -102,8 +102,8 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
 
 /** Why the recovery of the node's VMs may not work as predicted. */
 function recoveryDoubt(node: string): string | undefined {
-    const risk = safety.value?.one.risks?.find((row) => row.nodes.includes(node));
-    return risk ? `${risk.sid}: ${risk.why}` : safety.value?.doubts?.[0];
+    const risk = safety.value?.one.risks.find((row) => row.nodes.includes(node));
+    return risk ? `${risk.sid}: ${risk.why}` : safety.value?.doubts[0];
 }
 
 /** Of a node that is down: since when, and what has become of its guests. */

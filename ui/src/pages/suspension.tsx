@@ -10,8 +10,7 @@ const EVENTS = 50;
 
 interface SelfFencing {
     suspended: { vmid: number; since: number; resets: boolean }[];
-    /** absent on a node of an earlier release */
-    risks?: { vmid: number; node: string; certain: boolean; reason: string }[];
+    risks: { vmid: number; node: string; certain: boolean; reason: string }[];
     events: { time: number; event: string; text: string }[];
 }
 

@@ -49,7 +49,7 @@ export interface Plan {
         memory: number;
         memory_after: number;
         max_memory?: number;
-        /** max_memory less the reserve for the host; absent on a node of an older release */
+        /** max_memory less the reserve for the host */
         vm_memory?: number;
     }[];
     overcommitted?: { node: string }[];

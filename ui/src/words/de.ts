@@ -460,7 +460,7 @@ export const de: Record<string, string> = {
     'The best CPU model that all nodes can run is {model}.':
         'Das beste CPU-Modell, das alle Knoten ausführen können, ist {model}.',
     'Not counted: no KVM': 'Nicht berücksichtigt: kein KVM',
-    'Not counted: offline, or an older version': 'Nicht berücksichtigt: offline oder ältere Version',
+    'Not counted: offline, or its CPU is unknown': 'Nicht berücksichtigt: offline oder CPU unbekannt',
     'CPU models': 'CPU-Modelle',
     Vendor: 'Hersteller',
     'Best model': 'Bestes Modell',
