@@ -68,8 +68,8 @@ typedef enum : unsigned char {
 [[nodiscard]] MediumVerdict storage_media_judge(JsonObject *entry, const char *node,
                                                 const MediumFacts *facts);
 /** storage_media_judge_pool: for a ZFS pool or volume group, whose own ID is its mark. An empty one
- *  is new: unlike an empty mount point, somebody has created it. Of @facts it reads id, has_volumes
- *  and is_shared. */
+ *  is new: unlike an empty mount point, it was created on purpose. Of @facts it reads id,
+ *  has_volumes and is_shared. */
 [[nodiscard]] MediumVerdict storage_media_judge_pool(JsonObject *entry, const char *node,
                                                      const MediumFacts *facts);
 [[nodiscard]] bool medium_verdict_refuses(MediumVerdict verdict);
