@@ -11,6 +11,12 @@ validate_syntax(Validation *check)
     validate_sections(check, NULL, NULL);
 }
 
+/* For a file of which config_validate() checks only the encoding. */
+static void
+validate_encoding(Validation *)
+{
+}
+
 typedef struct {
     const char *pattern;
     void (*validate)(Validation *check); /* NULL: other files only refer to it */
@@ -38,7 +44,9 @@ static const Validator validators[] = {
     { "mapping/*.cfg",              validate_mapping },
     { "notifications.cfg",          validate_notifications },
     { "priv/notifications.cfg",     validate_syntax },
+    { "priv/shadow.cfg",            validate_encoding },
     { "priv/tfa.cfg",               validate_factors },
+    { "priv/token.cfg",             validate_encoding },
     { "replication.cfg",            validate_replication },
     { "storage.cfg",                validate_storages },
     { "user.cfg",                   validate_users },

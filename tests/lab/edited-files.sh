@@ -98,6 +98,11 @@ for case in "storage.cfg UTF-16 pvesm set local --bwlimit default=1" "user.cfg W
     on node1 sh -c "$(remedy "${command[@]}")"
     same "$(digest "/etc/pve/$file")" "$before" "the printed command restores it"
 done
+encode /etc/pve/priv/shadow.cfg UTF-16
+finding=$(on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.file == "priv/shadow.cfg") | .text')
+is "$finding" "*UTF-8*iconv -f UTF-16 *" "the doctor names the encoding of the passwords' file"
+on node1 sh -c "iconv ${finding#*iconv }"
+login ada@pve long-enough; ok "and its command lets users log in again"
 encode $vm UTF-16
 is "$(on node1 qm list)" "*402*running*" "a VM with such a file is listed"
 on node1 qm stop 402; ok "it can be stopped"
