@@ -157,11 +157,14 @@ journey('a group, a role and a realm are made, after a change of mind', async (i
             await dialog.getByLabel('Server').fill('10.0.0.9');
             await dialog.getByLabel('Base DN').fill('dc=example,dc=org');
             await dialog.getByLabel('Attribute of the user name').fill('uid');
+            await dialog.getByLabel('Port').fill('636');
         }
         await dialog.getByRole('button', { name: 'Add' }).click();
         await it.getByRole('cell', { name: 'office', exact: true }).waitFor();
     }
-    assert.match(on('node1', 'cat', '/etc/pve/domains.cfg'), /mode ldap\+starttls\n[^]*verify 1/);
+    const realms = on('node1', 'cat', '/etc/pve/domains.cfg');
+    assert.match(realms, /mode ldaps\n/);
+    assert.match(realms, /verify 1/);
 });
 
 journey('a form stays when keys are hit by mistake, and Next goes as fast as one clicks', async (it) => {

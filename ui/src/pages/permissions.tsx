@@ -10,7 +10,7 @@ const usesTls = (values: Row) => isDirectory(values) && values.mode !== 'ldap';
 
 /** A new realm uses TLS. A stored one without these settings does not, and is verified once it gets TLS. */
 function impliedEncryption(realm?: Row): Row {
-    if (!realm) return { mode: 'ldap+starttls', verify: '1' };
+    if (!realm) return { verify: '1' };
     const mode = realm.mode ?? (realm.secure ? 'ldaps' : 'ldap');
     return isDirectory(realm) ? { mode, verify: mode === 'ldap' ? '1' : '0' } : {};
 }
@@ -100,7 +100,7 @@ export function Permissions({ part }: { part: string | undefined }) {
                             name: 'mode',
                             label: t('Encryption'),
                             kind: 'select',
-                            needed: true,
+                            placeholder: t('TLS, as the port requires'),
                             options: [
                                 { value: 'ldap+starttls', text: 'STARTTLS' },
                                 { value: 'ldaps', text: 'LDAPS' },

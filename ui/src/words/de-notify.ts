@@ -43,6 +43,7 @@ export const deNotify: Record<string, string> = {
     'Sender name': 'Absendername',
     Encryption: 'Verschlüsselung',
     Port: 'Port',
+    'TLS, as the port requires': 'TLS, passend zum Port',
     'by the encryption': 'je nach Verschlüsselung',
     unchanged: 'unverändert',
     'Application token': 'Token der Anwendung',
