@@ -1,6 +1,7 @@
 #include <string.h>
 #include "fuzz.h"
 #include "storage/restic/core/comparison.h"
+#include "storage/restic/core/index.h"
 #include "storage/restic/core/key.h"
 #include "storage/restic/core/lock.h"
 #include "storage/restic/core/manifest.h"
@@ -20,6 +21,9 @@ static const char *const seeds[] = {
     "{\"kdf\":\"scrypt\",\"N\":32768,\"r\":8,\"p\":1,\"salt\":\"c2FsdHNhbHQ=\",\"data\":\"ZGF0YWRhdGE=\"}",
     "<ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a/locks/b</Key></Contents><NextContinuationToken>t&amp;</NextContinuationToken></ListBucketResult>",
     "backup/vm/100/2027-01-01T02:30:00Z",
+    ("{\"supersedes\":[\"" ID "\"],\"packs\":[{\"id\":\"" ID "\",\"blobs\":[{\"id\":\"" ID "\",\"type\":\"data\",\"offset\":0,\"length\":38,\"uncompressed_length\":70},"
+     "{\"id\":\"" ID "\",\"type\":\"tree\",\"offset\":38,\"length\":32}]}]}\n"),
+    "\2abcdefgh0123456789abcdef0123456789abcdef\1abcd0123456789abcdef0123456789abcdef",
     "lab-vm-100-1798770600.2",
     NULL,
 };
@@ -50,6 +54,7 @@ check_backup(GBytes *bytes)
 {
     g_autoptr(GPtrArray) disks = restic_manifest_parse(bytes, NULL);
     g_autoptr(GPtrArray) tree = restic_tree_parse(bytes, NULL);
+    g_autoptr(GPtrArray) any = restic_tree_parse_any(bytes, NULL);
 
     for (guint i = 0; disks != NULL && i < disks->len; i++) {
         const ResticDisk *disk = disks->pdata[i];
@@ -66,6 +71,31 @@ check_backup(GBytes *bytes)
         g_autoptr(GPtrArray) again = restic_tree_parse(text, NULL);
 
         g_assert(again != NULL && again->len == tree->len);
+    }
+}
+
+/* Adding a file a second time changes nothing. */
+static void
+check_index(GBytes *bytes)
+{
+    g_autoptr(ResticBlobIndex) index = restic_blob_index_new();
+    ResticId id;
+
+    restic_id_parse(ID, &id);
+    bool is_valid = restic_blob_index_add(index, bytes, NULL)
+                    || restic_blob_index_add_header(index, &id, bytes, NULL);
+    g_assert(is_valid || restic_blob_index_pack_count(index) == 0);
+    if (restic_blob_index_pack_count(index) > 0) {
+        uint64_t size_bytes = restic_blob_index_pack(index, 0)->size_bytes;
+
+        g_assert(restic_blob_index_add(index, bytes, NULL)
+                 || restic_blob_index_add_header(index, &id, bytes, NULL));
+        g_assert_cmpuint(restic_blob_index_pack(index, 0)->size_bytes, ==, size_bytes);
+    }
+    for (const ResticLocation *copy = restic_blob_index_find(index, RESTIC_DATA, &id); copy != NULL;
+         copy = restic_blob_index_next(index, copy)) {
+        g_assert_cmpuint(restic_blob_index_pack(index, copy->pack)->size_bytes, >,
+                         copy->sealed_bytes);
     }
 }
 
@@ -134,6 +164,7 @@ run(const char *text, size_t length)
 
     g_assert(sealed == NULL || kdf.salt_bytes <= RESTIC_SALT_MAX_BYTES);
     check_backup(plain != NULL ? plain : bytes);
+    check_index(bytes);
     check_sealed(text, length);
     check_names(text, length);
 }

@@ -117,8 +117,8 @@ restic_json_parse(GBytes *text, GError **error)
     return json_node_dup_object(node);
 }
 
-JsonObject *
-restic_file_parse(const ResticKey *key, GBytes *file, GError **error)
+GBytes *
+restic_file_text(const ResticKey *key, GBytes *file, GError **error)
 {
     g_autoptr(GBytes) plain = restic_unseal(key, file, error);
 
@@ -128,11 +128,46 @@ restic_file_parse(const ResticKey *key, GBytes *file, GError **error)
     size_t length = 0;
     const uint8_t *bytes = g_bytes_get_data(plain, &length);
     if (length == 0 || bytes[0] != COMPRESSED_MARK) {
-        return restic_json_parse(plain, error);
+        return g_steal_pointer(&plain);
     }
     g_autoptr(GBytes) packed = g_bytes_new_from_bytes(plain, 1, length - 1);
-    g_autoptr(GBytes) text = restic_decompress(packed, UNPACKED_MAX_BYTES, error);
+    return restic_decompress(packed, UNPACKED_MAX_BYTES, error);
+}
+
+JsonObject *
+restic_file_parse(const ResticKey *key, GBytes *file, GError **error)
+{
+    g_autoptr(GBytes) text = restic_file_text(key, file, error);
+
     return text != NULL ? restic_json_parse(text, error) : NULL;
+}
+
+/* Returns: (transfer full) (nullable) */
+static GBytes *
+decompress_exactly(GBytes *packed, size_t length)
+{
+    g_autofree uint8_t *plain = g_malloc(length);
+    size_t got =
+        ZSTD_decompress(plain, length, g_bytes_get_data(packed, nullptr), g_bytes_get_size(packed));
+
+    return got == length ? g_bytes_new_take(g_steal_pointer(&plain), length) : nullptr;
+}
+
+GBytes *
+restic_blob_open(const ResticKey *key, const ResticId *id, GBytes *sealed, uint32_t plain_bytes)
+{
+    g_autoptr(GBytes) plain = restic_unseal(key, sealed, nullptr);
+
+    if (plain != nullptr && plain_bytes != 0) {
+        g_autoptr(GBytes) packed = plain;
+
+        plain = decompress_exactly(packed, plain_bytes);
+    }
+    if (plain == nullptr) {
+        return nullptr;
+    }
+    ResticId hash = restic_id_of_bytes(plain);
+    return restic_id_equal(&hash, id) ? g_steal_pointer(&plain) : nullptr;
 }
 
 bool

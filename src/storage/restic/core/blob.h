@@ -30,9 +30,15 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticSealer, restic_sealer_free)
 ResticBlob restic_sealer_seal(ResticSealer *sealer, ResticNonce nonce, const ResticId *id,
                               const void *plain, size_t length);
 
+/** restic_blob_open: (transfer full): NULL unless its MAC and its SHA-256 are right.
+ *  @plain_bytes: as in ResticBlob */
+GBytes *restic_blob_open(const ResticKey *key, const ResticId *id, GBytes *sealed,
+                         uint32_t plain_bytes);
+
 GBytes *restic_file_new(const ResticKey *key, ResticNonce nonce, const char *json);
 
 /* These return (transfer full), or NULL with Q_ERROR_INVALID. */
+GBytes *restic_file_text(const ResticKey *key, GBytes *file, GError **error);
 JsonObject *restic_file_parse(const ResticKey *key, GBytes *file, GError **error);
 JsonObject *restic_json_parse(GBytes *text, GError **error);
 

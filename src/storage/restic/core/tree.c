@@ -2,6 +2,7 @@
 #include <nettle/sha2.h>
 #include <string.h>
 #include <zstd.h>
+#include "storage/restic/core/scanner.h"
 
 #define TIMES                                                                                      \
     "\"mtime\":\"1970-01-01T00:00:00Z\",\"atime\":\"1970-01-01T00:00:00Z\","                       \
@@ -282,6 +283,68 @@ restic_tree_parse(GBytes *text, GError **error)
     if (!ok || cursor.left != 0) {
         q_set_error(error, Q_ERROR_INVALID, "the tree was not written by Quorate");
         return NULL;
+    }
+    return g_steal_pointer(&tree);
+}
+
+static void
+scan_chunks(ResticScanner *scanner, ResticNode *node)
+{
+    GArray *chunks = g_array_new(FALSE, FALSE, sizeof(ResticId));
+
+    for (bool is_open = restic_scanner_enter(scanner, '[');
+         is_open && restic_scanner_element(scanner);) {
+        ResticId id = restic_scanner_id(scanner);
+
+        g_array_append_val(chunks, id);
+    }
+    g_free(node->chunks);
+    node->chunk_count = chunks->len;
+    node->chunks = (ResticId *)g_array_free(chunks, FALSE);
+}
+
+static void
+scan_node(ResticScanner *scanner, ResticNode *node)
+{
+    restic_scanner_enter(scanner, '{');
+    while (restic_scanner_member(scanner)) {
+        if (restic_scanner_key_is(scanner, "name")) {
+            g_free(node->name);
+            node->name = restic_scanner_string(scanner);
+        } else if (restic_scanner_key_is(scanner, "size")) {
+            node->size_bytes = restic_scanner_number(scanner, INT64_MAX);
+        } else if (restic_scanner_key_is(scanner, "content")) {
+            scan_chunks(scanner, node);
+        } else if (restic_scanner_key_is(scanner, "subtree")) {
+            node->subtree = restic_scanner_id(scanner);
+            node->is_directory = true;
+        } else {
+            restic_scanner_skip(scanner);
+        }
+    }
+}
+
+GPtrArray *
+restic_tree_parse_any(GBytes *text, GError **error)
+{
+    constexpr guint NODES_MAX = 100000;
+    ResticScanner scanner = restic_scanner_of(text);
+    g_autoptr(GPtrArray) tree = restic_tree_new();
+
+    restic_scanner_enter(&scanner, '{');
+    while (restic_scanner_member(&scanner)) {
+        if (!restic_scanner_key_is(&scanner, "nodes")) {
+            restic_scanner_skip(&scanner);
+        } else if (restic_scanner_enter(&scanner, '[')) {
+            while (restic_scanner_element(&scanner)) {
+                scan_node(&scanner, restic_tree_add_file(tree, "", 0, 0));
+                scanner.has_failed |= tree->len > NODES_MAX;
+            }
+        }
+    }
+    if (!restic_scanner_finish(&scanner)) {
+        q_set_error(error, Q_ERROR_INVALID, "the tree is invalid");
+        return nullptr;
     }
     return g_steal_pointer(&tree);
 }

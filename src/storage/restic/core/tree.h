@@ -2,7 +2,7 @@
 #include "storage/restic/core/blob.h"
 
 /* A tree is the JSON text of one directory. A disk's entry lists millions of chunks, so trees are
- * written and read without a JSON library, and only trees in the writer's own layout are read. */
+ * written and read without a JSON library. */
 
 typedef struct {
     char *name; /* letters, digits, dots and hyphens */
@@ -28,5 +28,10 @@ GBytes *restic_tree_text(GPtrArray *tree);
 /** restic_tree_pack: that text, compressed. It is never in memory as a whole. */
 ResticPacked restic_tree_pack(GPtrArray *tree);
 
-/** restic_tree_parse: as restic_tree_new(). Errors: Q_ERROR_INVALID */
+/** restic_tree_parse: as restic_tree_new(), from the writer's own layout. Errors: Q_ERROR_INVALID
+ */
 GPtrArray *restic_tree_parse(GBytes *text, GError **error);
+
+/** restic_tree_parse_any: also a tree that restic has written. Its names may be any text, and its
+ *  chunks of any length. */
+GPtrArray *restic_tree_parse_any(GBytes *text, GError **error);
