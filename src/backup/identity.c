@@ -3,6 +3,7 @@
 #include "backup/archive.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
+#include "storage/restic/backups.h"
 
 JsonObject *
 backup_identity(const GuestSection *section)
@@ -31,11 +32,33 @@ is_from_second_of_creation(const char *name, const GuestSection *section)
     return text != NULL && strstr(name, text) != NULL;
 }
 
+/* @is_young: the backup is from the second of its VM's creation */
+static bool
+identities_differ(JsonObject *present, JsonObject *archived, bool is_young)
+{
+    static const char *const facts[] = { "created", "uuid" };
+    bool differs = false;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(facts); i++) {
+        const char *ours = q_json_string(present, facts[i], NULL);
+        const char *theirs = q_json_string(archived, facts[i], NULL);
+
+        if (ours == NULL || theirs == NULL) {
+            continue;
+        }
+        if (g_ascii_strcasecmp(ours, theirs) != 0) {
+            differs = true;
+        } else if (strcmp(facts[i], "created") != 0 || !is_young) {
+            return false;
+        }
+    }
+    return differs;
+}
+
 bool
 backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identity,
                           GError **unreadable)
 {
-    static const char *const facts[] = { "created", "uuid" };
     g_autoptr(GError) cause = NULL;
     g_autofree char *text = identity != NULL ? backup_archive_config(set, name, &cause) : NULL;
 
@@ -48,22 +71,41 @@ backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identit
     }
     g_autoptr(GuestConfig) config = guest_config_parse(text);
     g_autoptr(JsonObject) archived = backup_identity(guest_config_main(config));
-    bool differs = false;
-    for (size_t i = 0; i < G_N_ELEMENTS(facts); i++) {
-        const char *ours = q_json_string(identity, facts[i], NULL);
-        const char *theirs = q_json_string(archived, facts[i], NULL);
+    return identities_differ(identity, archived,
+                             is_from_second_of_creation(name, guest_config_main(config)));
+}
 
-        if (ours == NULL || theirs == NULL) {
-            continue;
-        }
-        if (g_ascii_strcasecmp(ours, theirs) != 0) {
-            differs = true;
-        } else if (strcmp(facts[i], "created") != 0
-                   || !is_from_second_of_creation(name, guest_config_main(config))) {
-            return false;
-        }
+bool
+backup_is_of_other_vm(StorageSet *set, const StorageVolume *volume, JsonObject *identity)
+{
+    const ResticBackup *backup = restic_backup_of(volume);
+    g_autoptr(GError) unreadable = NULL;
+
+    if (identity == NULL) {
+        return false;
     }
-    return differs;
+    if (backup == NULL) {
+        int64_t created_s = g_ascii_strtoll(q_json_string(identity, "created", "0"), NULL, 10);
+
+        return (created_s == 0 || volume->ctime_s <= created_s)
+               && backup_may_be_of_other_vm(set, volume->volid, identity, &unreadable)
+               && unreadable == NULL;
+    }
+    const char *created = strrchr(backup->name.series, '-') + 1;
+    g_autoptr(JsonObject) archived = json_object_new();
+    q_json_set_optional(archived, "created", strcmp(created, "0") != 0 ? created : NULL);
+    q_json_set_optional(archived, "uuid", backup->uuid[0] != '\0' ? backup->uuid : NULL);
+    return identities_differ(identity, archived,
+                             volume->ctime_s == g_ascii_strtoll(created, NULL, 10));
+}
+
+JsonObject *
+backup_identity_of_vm(CfsClient *cfs, uint32_t vmid)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+
+    return file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
 }
 
 static gint
@@ -78,10 +120,7 @@ compare_newest_first(gconstpointer a, gconstpointer b)
 const StorageVolume *
 backup_newest_own(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *backups)
 {
-    g_autofree char *node = backups->len > 0 ? guest_find_node(cfs, vmid, NULL) : NULL;
-    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
-    g_autoptr(JsonObject) identity =
-        file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
+    g_autoptr(JsonObject) identity = backups->len > 0 ? backup_identity_of_vm(cfs, vmid) : NULL;
 
     g_ptr_array_sort(backups, compare_newest_first);
     for (guint i = 0; i < backups->len; i++) {

@@ -12,6 +12,13 @@
 /** backup_identity: (transfer full): {"created", "uuid"} of a configuration, as far as known */
 JsonObject *backup_identity(const GuestSection *section);
 
+/** backup_identity_of_vm: (transfer full) (nullable): NULL if there is no such VM */
+JsonObject *backup_identity_of_vm(CfsClient *cfs, uint32_t vmid);
+
+/** backup_is_of_other_vm: for lists: false in case of doubt. It opens only the archives that are
+ *  older than the VM. @identity: (nullable) */
+bool backup_is_of_other_vm(StorageSet *set, const StorageVolume *volume, JsonObject *identity);
+
 /**
  * backup_may_be_of_other_vm:
  * @set, @name: as for backup_archive_open()

@@ -3,8 +3,9 @@
 #include <string.h>
 #include "backup/helper_priv.h"
 #include "backup/identity.h"
+#include "backup/retention.h"
 #include "backup/sha256.h"
-#include "storage/core/prune.h"
+#include "storage/backup.h"
 #include "storage/medium.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
@@ -84,6 +85,14 @@ is_protected(Files *files, const char *path)
     return files_exist(files, marker);
 }
 
+static StorageOwner
+owner_of(Files *files, const char *path)
+{
+    g_autofree char *log = backup_log_path(path);
+
+    return storage_backup_owner(files, log);
+}
+
 static bool
 may_be_of_other_vm(const Helper *helper, const char *path, GError **unreadable)
 {
@@ -106,12 +115,14 @@ check_counts(const Helper *helper, Files *files, const char *directory, GError *
     g_autoptr(GPtrArray) archives = archives_of_vm(files, directory, helper->vmid);
     int64_t count_max = q_json_int(helper->request, "count-max", -1), count = 0;
     int64_t protected_max = q_json_int(helper->request, "protected-max", -1), protected = 0;
+    StorageOwner own = backup_retention_owner(helper->request);
 
     for (guint i = 0; i < archives->len; i++) {
         bool has_protection = is_protected(files, archives->pdata[i]);
+        StorageOwner owner = count_max >= 0 ? owner_of(files, archives->pdata[i]) : own;
 
         protected += has_protection;
-        count += count_max >= 0 && !has_protection
+        count += count_max >= 0 && !has_protection && storage_owner_equal(&owner, &own)
                  && !may_be_of_other_vm(helper, archives->pdata[i], NULL);
     }
     if (count_max >= 0 && count >= count_max) {
@@ -154,7 +165,8 @@ is_taken(GPtrArray *paths, const char *stem)
     return false;
 }
 
-/* A name has one second's resolution, and the previous backup may have been faster than that. */
+/* A name has one second's resolution. The previous backup may have been faster than that, and
+ * another cluster may want the same name, so the empty log reserves it. */
 static char *
 unused_stem(Files *files, const char *directory, uint32_t vmid, GError **error)
 {
@@ -165,9 +177,15 @@ unused_stem(Files *files, const char *directory, uint32_t vmid, GError **error)
         g_autofree char *time = g_date_time_format(now, "%Y_%m_%d-%H_%M_%S");
         g_autofree char *name = g_strdup_printf("vzdump-qemu-%u-%s", vmid, time);
         g_autofree char *stem = g_build_filename(directory, name, NULL);
+        g_autofree char *log = g_strconcat(stem, ".log", NULL);
+        int failed = is_taken(paths, stem) ? EEXIST : files_create(files, log);
 
-        if (!is_taken(paths, stem)) {
+        if (failed == 0) {
             return g_steal_pointer(&stem);
+        }
+        if (failed != EEXIST) {
+            q_set_error_errno(error, failed, "cannot create '%s'", log);
+            return NULL;
         }
         g_usleep(NAME_WAIT_US);
     }
@@ -244,10 +262,15 @@ is_log_of_failure(Files *files, const char *path, uint32_t vmid)
     g_autofree char *mark = g_strdup_printf("ERROR: Backup of VM %u failed", vmid);
     FileInfo info;
 
-    return files_stat(files, path, &info) == 0
-           && files_read(files, path, tail, TAIL_BYTES,
-                         info.size_bytes - MIN(info.size_bytes, TAIL_BYTES))
-                  > 0
+    if (files_stat(files, path, &info) != 0) {
+        return false;
+    }
+    if (info.size_bytes == 0) { /* of a backup that was killed, or that is still running */
+        return q_clock_wall_s() - info.mtime_s > STALE_S;
+    }
+    return files_read(files, path, tail, TAIL_BYTES,
+                      info.size_bytes - MIN(info.size_bytes, TAIL_BYTES))
+               > 0
            && strstr(tail, mark) != NULL;
 }
 
@@ -270,6 +293,23 @@ prune_failure_logs(Helper *helper, Files *files, const char *directory)
     }
 }
 
+static bool
+is_of_this_vm(const Helper *helper, const char *path)
+{
+    g_autoptr(GError) unreadable = NULL;
+
+    if (!may_be_of_other_vm(helper, path, &unreadable)) {
+        return true;
+    }
+    if (unreadable != NULL) {
+        helper_log("warn", "keeping '%s', which may be of another VM that had this ID: %s", path,
+                   unreadable->message);
+    } else {
+        helper_log("info", "keeping '%s': it is of another VM that had this ID", path);
+    }
+    return false;
+}
+
 static void
 prune(Helper *helper, Files *files, const char *directory, const char *retention)
 {
@@ -280,12 +320,18 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
 
     helper_log("info", "prune older backups with retention: %s", retention);
     for (guint i = 0; i < paths->len; i++) {
-        StorageBackup *backup = g_new0(StorageBackup, 1);
+        StorageBackup backup = { .volid = paths->pdata[i],
+                                 .is_protected = is_protected(files, paths->pdata[i]),
+                                 .owner = owner_of(files, paths->pdata[i]) };
 
-        backup->volid = paths->pdata[i];
-        backup->is_protected = is_protected(files, backup->volid);
-        g_ptr_array_add(backups, backup);
+        /* The advice for orphans must not lead to another VM's archives. */
+        if (backup.is_protected || !backup_retention_is_orphan(helper->request, &backup.owner)
+            || is_of_this_vm(helper, backup.volid)) {
+            g_ptr_array_add(backups, g_memdup2(&backup, sizeof backup));
+        }
+        helper->ticks++;
     }
+    backup_retention_select(helper->request, backups);
     storage_prune_parse(retention, &keep, NULL); /* the worker has checked it */
     g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
     storage_prune(&keep, backups, now);
@@ -293,18 +339,10 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
         const StorageBackup *backup = backups->pdata[i];
 
         /* Never the new archive, even if one of the next minute has taken its place. */
-        if (strcmp(backup->mark, "remove") != 0
-            || strcmp(backup->volid, q_json_string(helper->request, "path", "")) == 0) {
-            continue;
-        }
-        g_autoptr(GError) unreadable = NULL;
-        if (!may_be_of_other_vm(helper, backup->volid, &unreadable)) {
+        if (strcmp(backup->mark, "remove") == 0
+            && strcmp(backup->volid, q_json_string(helper->request, "path", "")) != 0
+            && is_of_this_vm(helper, backup->volid)) {
             removed += remove_archive(files, backup->volid);
-        } else if (unreadable != NULL) {
-            helper_log("warn", "keeping '%s', which may be of another VM that had this ID: %s",
-                       backup->volid, unreadable->message);
-        } else {
-            helper_log("info", "keeping '%s': it is of another VM that had this ID", backup->volid);
         }
         helper->ticks++;
     }

@@ -528,6 +528,7 @@ backup_task_run_job(const BackupTask *task, GError **error)
     backup_info(&run.log, "starting backup job '%s'", task->job_id);
     g_autoptr(GHashTable) checked = backup_job_run_options(job, &failure);
     bool began = checked != NULL && begin(&run, checked, &failure);
+    run.request.job = task->job_id;
     run.request.period_s = period_s(job);
     uint32_t vmid = 0;
     while (began && (vmid = backup_job_ready_vm(run.cfs, task->job_id, vmid)) != 0

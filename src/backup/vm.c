@@ -3,6 +3,7 @@
 #include "backup/core/progress.h"
 #include "backup/identity.h"
 #include "backup/host_options.h"
+#include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/vm_config.h"
 #include "backup/vm_priv.h"
@@ -11,7 +12,7 @@
 #include "guest/fault/disk_faults.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "storage/files.h"
+#include "storage/backup.h"
 #include "storage/medium.h"
 #include "storage/plugin.h"
 #include "storage/restic/store.h"
@@ -92,6 +93,31 @@ run_step(Backup *backup, const char *step, GError **error)
 }
 
 /* ------------------------------------------------------------------ before the VM is locked */
+
+/* The line is the record of an archive's owner, and has to be at the start of its log. */
+static bool
+describe_owner(Backup *backup, GError **error)
+{
+    g_autofree char *cluster = storage_backup_cluster(backup->call.cfs, error);
+    g_autoptr(QSectionConfig) config =
+        cluster != NULL ? backup_jobs_read(backup->call.cfs, error) : NULL;
+
+    if (config == NULL) {
+        return false;
+    }
+    StorageOwner owner = storage_owner_make(cluster, backup->request->job);
+    g_autofree char *line = storage_owner_log_line(&owner);
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    JsonObject *ids = json_object_new();
+    for (guint i = 0; i < jobs->len; i++) {
+        json_object_set_boolean_member(ids, q_section_id(jobs->pdata[i]), true);
+    }
+    json_object_set_object_member(backup->target, "jobs", ids);
+    json_object_set_string_member(backup->target, "cluster", cluster);
+    q_json_set_optional(backup->target, "job", backup->request->job);
+    backup_info(backup->log, "%s", line);
+    return true;
+}
 
 static bool
 check_vm(Backup *backup, GError **error)
@@ -443,8 +469,8 @@ run(Backup *backup, GError **error)
 {
     bool to_file = backup->request->stream == NULL;
 
-    return check_vm(backup, error) && describe_target(backup, error)
-           && (!to_file || prepare_target(backup, error))
+    return describe_owner(backup, error) && check_vm(backup, error)
+           && describe_target(backup, error) && (!to_file || prepare_target(backup, error))
            && backup_hook_run(&backup->hook, "backup-start", error) && copy(backup, error)
            && (!to_file || commit(backup, error))
            && backup_hook_run(&backup->hook, "backup-end", error);

@@ -9,6 +9,7 @@ typedef struct {
     GHashTable *options; /* from backup_options_merge() */
     const char *stream;  /* (nullable): backup_stream_path() to write to instead of a file */
     int protected_max;   /* protected archives of one VM on the storage; -1: no limit */
+    const char *job;     /* (nullable): NULL for a manual backup */
     int64_t period_s;    /* of its job; 0: none */
     BackupLog *log;
     BackupHook hook; /* without the members of one VM */

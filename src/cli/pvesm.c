@@ -68,7 +68,7 @@ show_status(const CliCall *call, JsonNode *answer)
 }
 
 static void
-warn_of_suspects(JsonArray *rows)
+warn_of_backups(JsonArray *rows)
 {
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
@@ -76,6 +76,13 @@ warn_of_suspects(JsonArray *rows)
         if (q_json_bool(row, "suspect", false)) {
             fprintf(stderr, "WARN: '%s' is suspect: it may lack a change of the VM's disks\n",
                     q_json_string(row, "volid", ""));
+        }
+        if (q_json_bool(row, "other-vm", false)) {
+            fprintf(stderr, "WARN: '%s' is a backup of %s with this ID\n",
+                    q_json_string(row, "volid", ""),
+                    g_str_has_prefix(q_json_string(row, "owner", ""), "cluster:")
+                        ? "another cluster's VM"
+                        : "an earlier VM");
         }
     }
 }
@@ -112,7 +119,7 @@ show_volumes(const CliCall *call, JsonNode *answer)
             }
         }
     }
-    warn_of_suspects(rows);
+    warn_of_backups(rows);
     return 0;
 }
 

@@ -104,3 +104,39 @@ storage_backup_protect(StorageSet *set, const char *volid, bool on, GError **err
     return (!on || check_limit(set, volid, error))
            && put(set, volid, ".protected", on ? "" : NULL, error);
 }
+
+char *
+storage_backup_cluster(CfsClient *cfs, GError **error)
+{
+    g_autoptr(CfsClient) own = cfs == nullptr ? cfs_client_connect("backup", error) : nullptr;
+
+    if (cfs == nullptr && own == nullptr) {
+        return nullptr;
+    }
+    g_autoptr(JsonObject) quorum =
+        cfs_client_call(cfs != nullptr ? cfs : own, "quorum", nullptr, CFS_TIMEOUT_MS, error);
+    if (quorum == nullptr) {
+        return nullptr;
+    }
+    JsonObject *witness = q_json_object(quorum, "witness");
+    const char *id = witness != nullptr ? q_json_string(witness, "cluster", "") : "";
+    if (*id == '\0') {
+        q_set_error(error, Q_ERROR_NO_QUORUM, "this node has not joined its cluster yet");
+        return nullptr;
+    }
+    return g_strdup(id);
+}
+
+StorageOwner
+storage_backup_owner(Files *files, const char *log_path)
+{
+    char head[1024] = "";
+    FileInfo info;
+
+    /* An empty file may as well be a FIFO or a device. */
+    if (log_path == nullptr || files_stat(files, log_path, &info) != 0 || info.size_bytes == 0
+        || files_read(files, log_path, head, sizeof head - 1, 0) <= 0) {
+        return (StorageOwner){};
+    }
+    return storage_owner_from_log(head);
+}

@@ -1,9 +1,9 @@
 #include <string.h>
 #include "api/files.h"
 #include "api/storage/storage_priv.h"
-#include "backup/identity.h"
+#include "backup/jobs.h"
+#include "backup/origin.h"
 #include "base/plural.h"
-#include "guest/config/file.h"
 #include "guest/volume/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
@@ -75,8 +75,15 @@ typedef struct {
     char *storage;
     char *prune_backups;
     char *type;
+    char *owner;
     uint32_t vmid;
 } PruneArgs;
+
+#define PARAM_OWNER(Type)                                                                          \
+    API_PARAM(Type, owner, API_STRING, .optional = true, .max_length = 160,                        \
+              .pattern = "(" STORAGE_OWNER_PATTERN ")",                                            \
+              .doc = "Only the backups of this owner: job:ID, manual, unknown or cluster:ID. The " \
+                     "default is each owner of this cluster by itself.")
 
 static const ApiParam prune_params[] = {
     API_PARAM(PruneArgs, node, API_NODE, .doc = "Name of the node."),
@@ -85,6 +92,7 @@ static const ApiParam prune_params[] = {
               .doc = "keep-last=N,keep-daily=N,…; the storage's setting by default."),
     API_PARAM(PruneArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
               .doc = "Only backups of this type."),
+    PARAM_OWNER(PruneArgs),
     API_PARAM(PruneArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's."),
     { 0 },
 };
@@ -111,9 +119,41 @@ volume_of(GPtrArray *volumes, const char *volid)
     return volumes->pdata[i];
 }
 
-/* The retention of a VM does not apply to a destroyed VM that had its ID. */
+typedef struct {
+    const PruneArgs *args;
+    BackupOrigins *origins;
+    const QSectionConfig *jobs;
+} Pruning;
+
+/* The storage's retention is for the jobs that have none. */
+static bool
+selects_owner(const Pruning *pruning, const StorageOwner *owner)
+{
+    const char *cluster = backup_origins_cluster(pruning->origins);
+    g_autofree char *text = storage_owner_text(owner, cluster);
+    const QSection *job = backup_jobs_find(pruning->jobs, owner->job, NULL);
+
+    if (pruning->args->owner != NULL) {
+        return strcmp(pruning->args->owner, text) == 0;
+    }
+    return !storage_owner_is_foreign(owner, cluster)
+           && (pruning->args->prune_backups != NULL || job == NULL
+               || (q_section_get(job, "prune-backups", NULL) == NULL
+                   && q_section_get(job, "maxfiles", NULL) == NULL));
+}
+
+/* An archive of an earlier VM with the ID has competed with those of the present one. A restic
+ * backup has not, but without a recorded owner it may be of another cluster with this name. */
+static bool
+may_be_of_other_vm(const Pruning *pruning, const StorageVolume *volume, const StorageOwner *owner)
+{
+    return restic_backup_of(volume) != NULL
+               ? owner->cluster[0] == '\0' && backup_origins_is_other_vm(pruning->origins, volume)
+               : backup_origins_may_be_other_vm(pruning->origins, volume);
+}
+
 static void
-keep_those_of_other_vms(CfsClient *cfs, StorageSet *set, GPtrArray *volumes, GPtrArray *backups)
+keep_those_of_others(const Pruning *pruning, GPtrArray *volumes, GPtrArray *backups)
 {
     for (guint i = 0; i < backups->len; i++) {
         StorageBackup *backup = backups->pdata[i];
@@ -121,12 +161,9 @@ keep_those_of_other_vms(CfsClient *cfs, StorageSet *set, GPtrArray *volumes, GPt
         if (strcmp(backup->mark, "remove") != 0) {
             continue;
         }
-        uint32_t vmid = volume_of(volumes, backup->volid)->vmid;
-        g_autofree char *node = guest_find_node(cfs, vmid, NULL);
-        g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
-        g_autoptr(JsonObject) identity =
-            file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
-        if (backup_may_be_of_other_vm(set, backup->volid, identity, NULL)) {
+        const StorageVolume *volume = volume_of(volumes, backup->volid);
+        StorageOwner owner = backup_origins_owner(pruning->origins, volume);
+        if (!selects_owner(pruning, &owner) || may_be_of_other_vm(pruning, volume, &owner)) {
             backup->mark = "keep";
         }
     }
@@ -150,6 +187,12 @@ mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray *
         || (*volumes = storage_list(storage, "backup", args->vmid, error)) == NULL) {
         return NULL;
     }
+    g_autoptr(BackupOrigins) origins = backup_origins_new(cfs, set, section, error);
+    g_autoptr(QSectionConfig) jobs = origins != NULL ? backup_jobs_read(cfs, error) : NULL;
+    Pruning pruning = { args, origins, jobs };
+    if (jobs == NULL) {
+        return NULL;
+    }
     if (restic_is_storage(section) && g_strcmp0(args->type, "lxc") != 0) {
         /* Nothing may be announced for removal that the cluster cannot remove. */
         bool is_fixed = q_section_get_bool(section, "append-only", false)
@@ -161,7 +204,9 @@ mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray *
                         args->storage);
             return NULL;
         }
-        return restic_backups_mark(&prune, *volumes, q_clock_wall_s());
+        GPtrArray *backups = restic_backups_mark(&prune, *volumes, q_clock_wall_s());
+        keep_those_of_others(&pruning, *volumes, backups);
+        return backups;
     }
     GPtrArray *backups = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; i < (*volumes)->len; i++) {
@@ -174,12 +219,13 @@ mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray *
 
             backup->volid = volume->volid;
             backup->is_protected = volume->is_protected;
+            backup->owner = backup_origins_owner(origins, volume);
             g_ptr_array_add(backups, backup);
         }
     }
     g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
     storage_prune(&prune, backups, now);
-    keep_those_of_other_vms(cfs, set, *volumes, backups);
+    keep_those_of_others(&pruning, *volumes, backups);
     return backups;
 }
 
@@ -286,6 +332,7 @@ typedef struct {
     bool dry_run;
     int64_t keep_all, keep_last, keep_hourly, keep_daily, keep_weekly, keep_monthly, keep_yearly;
     char *type;
+    char *owner;
     uint32_t vmid;
 } PruneCommandArgs;
 
@@ -306,6 +353,7 @@ static const ApiParam command_params[] = {
     KEEP(keep_yearly, "keep-yearly", "Keep one of each of the last N years."),
     API_PARAM(PruneCommandArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
               .doc = "Only backups of this type."),
+    PARAM_OWNER(PruneCommandArgs),
     API_PARAM(PruneCommandArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's."),
     { 0 },
 };
@@ -340,6 +388,7 @@ command_run(ApiCall *call, const void *data, GError **error)
     PruneArgs args = { .storage = given->storage,
                        .prune_backups = options,
                        .type = given->type,
+                       .owner = given->owner,
                        .vmid = given->vmid };
     g_autoptr(JsonNode) marks = prune_list_run(call, &args, error);
 

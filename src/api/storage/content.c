@@ -8,6 +8,7 @@
 #include "api/storage/site.h"
 #include "api/storage/storage_priv.h"
 #include "backup/ages.h"
+#include "backup/origin.h"
 #include "guest/effects.h"
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
@@ -322,6 +323,12 @@ static const ApiColumn content_columns[] = {
     { "parent", API_STRING, .optional = true, .doc = "Image that it is based on." },
     { "notes", API_STRING, .optional = true, .doc = "Notes of a backup." },
     { "protected", API_BOOLEAN, .optional = true, .doc = "It cannot be deleted." },
+    { "owner", API_STRING, .optional = true,
+      .doc = "Whose retention applies to a backup: job:ID, manual, unknown, or cluster:ID for "
+             "another cluster." },
+    { "other-vm", API_BOOLEAN, .optional = true,
+      .doc = "The backup is not of the VM that has its ID now, but of an earlier one, or of "
+             "another cluster's." },
     { "subtype", API_STRING, .optional = true, .doc = "qemu, for a backup on a restic storage." },
     { "rehearsal", API_OBJECT, .optional = true,
       .doc = "If the VM's last rehearsal used this backup: `state` (ok or failed), `time` and "
@@ -412,12 +419,19 @@ content_run(ApiCall *call, const void *data, GError **error)
         }
         g_ptr_array_remove_index(volumes, i); /* deleted since it was listed */
     }
+    g_autoptr(BackupOrigins) origins =
+        storage_has_content(storage, "backup")
+            ? backup_origins_new(api_cfs(call, NULL), set, storage_section(storage), NULL)
+            : NULL;
     JsonArray *rows = json_array_new();
     bool all =
         api_storage_may_see_all(call, args->storage); /* once: the storage may be in many pools */
     for (guint i = 0; i < volumes->len; i++) {
         if (all || api_storage_may_see(call, volumes->pdata[i])) {
-            json_array_add_object_element(rows, volume_json(volumes->pdata[i]));
+            JsonObject *row = volume_json(volumes->pdata[i]);
+
+            backup_origins_describe(origins, volumes->pdata[i], row);
+            json_array_add_object_element(rows, row);
         }
     }
     if (strcmp(storage_type(storage), "restic") == 0) {

@@ -63,6 +63,8 @@ restic_site_describe(ResticSnapshot *snapshot, JsonObject *request)
                             q_json_bool(request, "was-stopped", false) ? "" : NULL);
     restic_snapshot_set_tag(snapshot, RESTIC_TAG_UUID,
                             identity != NULL ? q_json_string(identity, "uuid", NULL) : NULL);
+    restic_snapshot_set_tag(snapshot, RESTIC_TAG_CLUSTER, q_json_string(request, "cluster", NULL));
+    restic_snapshot_set_tag(snapshot, RESTIC_TAG_JOB, q_json_string(request, "job", NULL));
     restic_snapshot_set_number(snapshot, RESTIC_TAG_WRITTEN, (uint64_t)q_clock_wall_s());
     if (period_s > 0) {
         restic_snapshot_set_number(snapshot, RESTIC_TAG_PERIOD, (uint64_t)period_s);

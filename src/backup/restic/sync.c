@@ -84,7 +84,7 @@ side_find(const Side *side, const ResticSnapshot *other)
     for (guint i = 0; i < side->snapshots->len; i++) {
         ResticSnapshot *snapshot = side->snapshots->pdata[i];
 
-        if (snapshot->time_s == other->time_s) {
+        if (restic_snapshot_is_same(snapshot, other)) {
             return snapshot;
         }
     }
@@ -150,7 +150,7 @@ count_copies(Run *run, const Side *source, Side *target, const GPtrArray *wanted
         const ResticSnapshot *original = wanted->pdata[i], *copy = side_find(target, original);
         g_autofree char *time = restic_time_text(original->time_s);
 
-        if (copy != NULL && restic_id_equal(&copy->tree, &original->tree)) {
+        if (copy != NULL) {
             run->copied++;
         } else if (side_find(&now, original) != NULL) {
             return q_set_error(error, Q_ERROR_IO, "the backup of %s was not copied: try again",
@@ -181,7 +181,23 @@ copy_missing(Run *run, const Side *source, Side *target, GError **error)
 }
 
 static bool
-apply_retention(const Run *run, const Side *target, GError **error)
+has_owner_of(const Side *side, const ResticSnapshot *snapshot)
+{
+    StorageOwner wanted = restic_snapshot_owner(snapshot);
+
+    for (guint i = side->snapshots->len; i > 0; i--) {
+        StorageOwner owner = restic_snapshot_owner(side->snapshots->pdata[i - 1]);
+
+        if (storage_owner_equal(&owner, &wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only to copies: a job that writes to the target directly has a retention of its own. */
+static bool
+apply_retention(const Run *run, const Side *source, const Side *target, GError **error)
 {
     g_autoptr(GPtrArray) expired =
         restic_snapshots_expired(&run->retention, target->snapshots, q_clock_wall_s());
@@ -193,6 +209,10 @@ apply_retention(const Run *run, const Side *target, GError **error)
         g_autofree char *name = restic_volume_name(backup.name.vmid, snapshot->time_s);
         g_autofree char *volid = g_strconcat(run->target_store->id, ":", name, NULL);
 
+        if (!has_owner_of(source, snapshot)) {
+            continue;
+        }
+        backup.suffix = restic_snapshot_suffix(snapshot);
         backup.volume = (StorageVolume){ .volid = volid, .ctime_s = snapshot->time_s };
         backup.snapshot = snapshot->id;
         if (!restic_backup_forget(run->target_store, &backup, error)) {
@@ -260,7 +280,7 @@ sync_entry(Run *run, const ResticEntry *entry, GError **error)
     if (!copy_missing(run, &source, &target, error)) {
         return false;
     }
-    if (!apply_retention(run, &target, &unpruned)) {
+    if (!apply_retention(run, &source, &target, &unpruned)) {
         restic_task_log(&run->log, RESTIC_WARNING, "cannot prune older backups: %s",
                         unpruned->message);
     }

@@ -84,11 +84,17 @@ period(const StorageBackup *backup, size_t letters)
                        : g_strdup(backup->made);
 }
 
+static bool
+compete(const StorageBackup *a, const StorageBackup *b)
+{
+    return strcmp(a->guest, b->guest) == 0 && storage_owner_equal(&a->owner, &b->owner);
+}
+
 /* @letters of "2026_02_27-21_07_30" name a period; 0: its ISO week. The older backups of a
  * period that this option keeps are covered by it: no later option may choose one. That matters for
  * a week that spans two months. */
 static void
-keep(GPtrArray *backups, const char *guest, int count, size_t letters)
+keep(GPtrArray *backups, const StorageBackup *first, int count, size_t letters)
 {
     g_autoptr(GHashTable) covered = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     g_autoptr(GHashTable) chosen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -96,14 +102,14 @@ keep(GPtrArray *backups, const char *guest, int count, size_t letters)
     for (guint i = 0; i < backups->len; i++) {
         const StorageBackup *backup = backups->pdata[i];
 
-        if (strcmp(backup->guest, guest) == 0 && g_strcmp0(backup->mark, "keep") == 0) {
+        if (compete(backup, first) && g_strcmp0(backup->mark, "keep") == 0) {
             g_hash_table_add(covered, period(backup, letters));
         }
     }
     for (guint i = 0; i < backups->len && count > 0; i++) {
         StorageBackup *backup = backups->pdata[i];
 
-        if (strcmp(backup->guest, guest) != 0 || backup->mark != NULL) {
+        if (!compete(backup, first) || backup->mark != NULL) {
             continue;
         }
         g_autofree char *its = period(backup, letters);
@@ -150,15 +156,15 @@ storage_prune(const StoragePrune *prune, GPtrArray *backups, GDateTime *now)
     g_ptr_array_sort(backups, newest_first);
     for (guint i = 0; i < backups->len; i++) {
         const StorageBackup *backup = backups->pdata[i];
-        bool is_new = backup->mark == NULL; /* the first of its guest */
+        bool is_new = backup->mark == NULL; /* the first of its guest and owner */
 
         for (size_t j = 0; is_new && j < G_N_ELEMENTS(options); j++) {
-            keep(backups, backup->guest, options[j].count, options[j].letters);
+            keep(backups, backup, options[j].count, options[j].letters);
         }
         for (guint k = i; is_new && k < backups->len; k++) { /* what is left of this guest */
             StorageBackup *other = backups->pdata[k];
 
-            if (other->mark == NULL && strcmp(other->guest, backup->guest) == 0) {
+            if (other->mark == NULL && compete(other, backup)) {
                 other->mark = "remove";
             }
         }

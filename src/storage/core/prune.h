@@ -1,5 +1,5 @@
 #pragma once
-#include "base/error.h"
+#include "storage/core/owner.h"
 
 /* Which backups stay: `prune-backups` of storage.cfg, "keep-last=3,keep-daily=7". */
 typedef struct {
@@ -12,6 +12,7 @@ bool storage_prune_parse(const char *text, StoragePrune *prune, GError **error);
 typedef struct {
     const char *volid; /* "nas:backup/vzdump-qemu-100-2026_02_27-21_07_30.vma.zst", borrowed */
     bool is_protected;
+    StorageOwner owner;
     const char *mark; /* (out): "keep", "remove", "protected", "renamed" (not named by a backup) */
     /* Read from the name: */
     char guest[24]; /* "qemu/100"; "" where the name is another */
@@ -19,8 +20,9 @@ typedef struct {
 } StorageBackup;
 
 /**
- * storage_prune: marks each of @backups (StorageBackup). For each guest, newest first, each option
- * in the order above keeps the newest backup of the next N periods that no earlier one covers.
+ * storage_prune: marks each of @backups (StorageBackup). For each guest and owner, newest first,
+ * each option in the order above keeps the newest backup of the next N periods that no earlier one
+ * covers.
  * A backup that is dated after @now (local time) is kept and not counted: its date or the clock is
  * wrong, and it must not displace newer ones.
  */

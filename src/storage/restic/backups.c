@@ -2,12 +2,11 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "storage/backup.h"
 #include "storage/restic/core/comparison.h"
 #include "storage/restic/in_use.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/log.h"
-
-#define AMBIGUOUS "quorate-ambiguous" /* a member that restic_backups_snapshots() adds */
 
 const ResticBackup *
 restic_backup_of(const StorageVolume *volume)
@@ -16,6 +15,15 @@ restic_backup_of(const StorageVolume *volume)
 }
 
 /* ------------------------------------------------------------------ listing */
+
+StorageOwner
+restic_snapshot_owner(const ResticSnapshot *snapshot)
+{
+    g_autofree char *cluster = restic_snapshot_tag(snapshot, RESTIC_TAG_CLUSTER);
+    g_autofree char *job = restic_snapshot_tag(snapshot, RESTIC_TAG_JOB);
+
+    return storage_owner_make(cluster, job);
+}
 
 static ResticBackup *
 backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnapshot *snapshot)
@@ -39,7 +47,8 @@ backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnaps
     };
     backup->name = entry->name;
     backup->snapshot = snapshot->id;
-    backup->is_ambiguous = json_object_has_member(snapshot->json, AMBIGUOUS);
+    backup->suffix = restic_snapshot_suffix(snapshot);
+    backup->owner = restic_snapshot_owner(snapshot);
     backup->was_stopped = restic_snapshot_has_tag(snapshot, RESTIC_TAG_STOPPED);
     backup->period_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_PERIOD);
     backup->written_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_WRITTEN);
@@ -71,18 +80,20 @@ restic_backups_snapshots(const ResticRepository *repository, GError **error)
         }
     }
     for (guint i = snapshots != NULL ? snapshots->len : 0; i > 1; i--) {
-        ResticSnapshot *kept = snapshots->pdata[i - 2];
         const ResticSnapshot *twin = snapshots->pdata[i - 1];
 
-        if (kept->time_s != twin->time_s) {
-            continue;
+        for (guint k = i - 1; k > 0; k--) {
+            ResticSnapshot *kept = snapshots->pdata[k - 1];
+
+            if (kept->time_s != twin->time_s) {
+                break;
+            }
+            if (restic_snapshot_is_same(kept, twin)) {
+                restic_snapshot_adopt_tags(kept, twin, false);
+                g_ptr_array_remove_index(snapshots, i - 1);
+                break;
+            }
         }
-        if (!restic_id_equal(&kept->tree, &twin->tree)
-            || json_object_has_member(twin->json, AMBIGUOUS)) {
-            json_object_set_boolean_member(kept->json, AMBIGUOUS, true);
-        }
-        restic_snapshot_adopt_tags(kept, twin, false);
-        g_ptr_array_remove_index(snapshots, i - 1);
     }
     return snapshots;
 }
@@ -95,6 +106,7 @@ drop_predecessor(GPtrArray *volumes, const ResticBackup *backup)
         const ResticBackup *other = restic_backup_of(volumes->pdata[i - 1]);
 
         if (other != NULL && other->volume.ctime_s == backup->volume.ctime_s
+            && strcmp(other->suffix.text, backup->suffix.text) == 0
             && strcmp(other->name.series, backup->name.series) == 0) {
             g_ptr_array_remove_index(volumes, i - 1);
             return;
@@ -130,9 +142,63 @@ list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes
     return snapshots != NULL;
 }
 
+/* @namesakes: ResticBackup. A job's log and its later steps have the name without a suffix. */
+static void
+add_suffixes(const GPtrArray *namesakes, const char *cluster)
+{
+    const ResticBackup *own = nullptr;
+    guint own_count = 0;
+
+    for (guint i = 0; i < namesakes->len; i++) {
+        const ResticBackup *backup = namesakes->pdata[i];
+
+        if (g_strcmp0(backup->owner.cluster, cluster) == 0) {
+            own = backup;
+            own_count++;
+        }
+    }
+    for (guint i = 0; i < namesakes->len; i++) {
+        ResticBackup *backup = namesakes->pdata[i];
+
+        if (backup != own || own_count > 1) {
+            g_autofree char *plain = backup->volume.volid;
+
+            backup->volume.volid = g_strconcat(plain, backup->suffix.text, nullptr);
+        }
+    }
+}
+
+static void
+make_names_unique(const GPtrArray *volumes, guint first)
+{
+    g_autoptr(GHashTable) names =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_ptr_array_unref);
+    g_autofree char *cluster = nullptr;
+    GHashTableIter iter;
+    gpointer namesakes;
+
+    for (guint i = first; i < volumes->len; i++) {
+        StorageVolume *volume = volumes->pdata[i];
+
+        if (!g_hash_table_contains(names, volume->volid)) {
+            g_hash_table_insert(names, g_strdup(volume->volid), g_ptr_array_new());
+        }
+        g_ptr_array_add(g_hash_table_lookup(names, volume->volid), volume);
+    }
+    for (g_hash_table_iter_init(&iter, names);
+         g_hash_table_iter_next(&iter, nullptr, &namesakes);) {
+        if (((GPtrArray *)namesakes)->len > 1) {
+            cluster = cluster != nullptr ? cluster : storage_backup_cluster(nullptr, nullptr);
+            add_suffixes(namesakes, cluster);
+        }
+    }
+}
+
 bool
 restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray *volumes, GError **error)
 {
+    guint first = volumes->len;
+
     for (guint i = 0; i < catalog->entries->len; i++) {
         const ResticEntry *entry = catalog->entries->pdata[i];
 
@@ -141,6 +207,7 @@ restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray *volu
             return false;
         }
     }
+    make_names_unique(volumes, first);
     return true;
 }
 
@@ -149,8 +216,9 @@ restic_backup_find(const ResticCatalog *catalog, const char *name, GError **erro
 {
     g_autoptr(GPtrArray) volumes =
         g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
-    g_autoptr(StorageVolume) found = NULL;
-    const char *storage = catalog->repository->store->id;
+    g_autofree char *volid = g_strconcat(catalog->repository->store->id, ":", name, nullptr);
+    const char *suffix = name + restic_volume_plain_length(name);
+    g_autoptr(GString) namesakes = g_string_new(nullptr);
     uint32_t vmid = 0;
     int64_t time_s = 0;
 
@@ -158,23 +226,25 @@ restic_backup_find(const ResticCatalog *catalog, const char *name, GError **erro
         || !restic_backups_list(catalog, vmid, volumes, error)) {
         return NULL;
     }
-    for (guint i = volumes->len; i > 0; i--) {
-        if (((StorageVolume *)volumes->pdata[i - 1])->ctime_s != time_s) {
+    for (guint i = 0; i < volumes->len; i++) {
+        const ResticBackup *backup = restic_backup_of(volumes->pdata[i]);
+
+        if (backup->volume.ctime_s != time_s) {
             continue;
         }
-        if (found != NULL || restic_backup_of(volumes->pdata[i - 1])->is_ambiguous) {
-            q_set_error(error, Q_ERROR_CONFLICT,
-                        "'%s:%s' is ambiguous: different backups of a VM %u have that time; "
-                        "remove one of the snapshots with restic",
-                        storage, name, vmid);
-            return NULL;
+        if (strcmp(backup->volume.volid, volid) == 0 || strcmp(backup->suffix.text, suffix) == 0) {
+            return g_ptr_array_steal_index(volumes, i);
         }
-        found = g_ptr_array_steal_index(volumes, i - 1);
+        g_string_append_printf(namesakes, "%s'%s' in '%s'", namesakes->len > 0 ? ", or " : "",
+                               backup->volume.volid, backup->name.series);
     }
-    if (found == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist", storage, name);
+    if (namesakes->len > 0 && *suffix == '\0') {
+        q_set_error(error, Q_ERROR_CONFLICT, "several backups of a VM %u have that time: use %s",
+                    vmid, namesakes->str);
+    } else {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volid);
     }
-    return g_steal_pointer(&found);
+    return NULL;
 }
 
 /* ------------------------------------------------------------------ changing */
@@ -215,7 +285,10 @@ change_begin(Change *change, ResticStore *store, const ResticBackup *backup, GEr
         return false;
     }
     for (guint i = change->snapshots->len; i > 0; i--) {
-        if (((ResticSnapshot *)change->snapshots->pdata[i - 1])->time_s != backup->volume.ctime_s) {
+        const ResticSnapshot *snapshot = change->snapshots->pdata[i - 1];
+
+        if (snapshot->time_s != backup->volume.ctime_s
+            || strcmp(restic_snapshot_suffix(snapshot).text, backup->suffix.text) != 0) {
             g_ptr_array_remove_index(change->snapshots, i - 1);
         }
     }
@@ -286,13 +359,14 @@ restic_backup_set_tag(const QSection *section, const char *name, const char *tag
 /* ------------------------------------------------------------------ retention */
 
 static StorageBackup *
-candidate_new(const StorageVolume *volume)
+candidate_new(const StorageVolume *volume, StorageOwner owner)
 {
     StorageBackup *candidate = g_new0(StorageBackup, 1);
     g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(volume->ctime_s);
     g_autofree char *made = time != NULL ? g_date_time_format(time, "%Y_%m_%d-%H_%M_%S") : NULL;
 
     candidate->volid = volume->volid;
+    candidate->owner = owner;
     candidate->is_protected = volume->is_protected || !restic_check_not_in_use(volume->volid, NULL);
     g_snprintf(candidate->guest, sizeof candidate->guest, "qemu/%u", volume->vmid);
     g_strlcpy(candidate->made, made != NULL ? made : "9999", sizeof candidate->made);
@@ -315,7 +389,8 @@ restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t
         if (!g_hash_table_contains(groups, vm)) {
             g_hash_table_insert(groups, g_strdup(vm), g_ptr_array_new());
         }
-        g_ptr_array_add(g_hash_table_lookup(groups, vm), candidate_new(volumes->pdata[i]));
+        g_ptr_array_add(g_hash_table_lookup(groups, vm),
+                        candidate_new(&backup->volume, backup->owner));
     }
     g_autoptr(GPtrArray) names = q_sorted_keys(groups);
     for (guint i = 0; i < names->len; i++) {
@@ -342,7 +417,7 @@ restic_snapshots_expired(const StoragePrune *prune, const GPtrArray *snapshots, 
             .is_protected = restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED),
         };
 
-        g_ptr_array_add(candidates, candidate_new(&volume));
+        g_ptr_array_add(candidates, candidate_new(&volume, restic_snapshot_owner(snapshot)));
     }
     g_autoptr(GPtrArray) reordered = g_ptr_array_new();
     g_ptr_array_extend(reordered, candidates, NULL, NULL);

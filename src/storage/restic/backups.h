@@ -12,9 +12,10 @@ typedef struct {
     StorageVolume volume; /* first, so that storage_volume_free() frees all of it */
     ResticName name;      /* of its repository */
     ResticId snapshot;
+    ResticSuffix suffix; /* in its volume ID only if another backup would have the same */
+    StorageOwner owner;
     ResticVerification verification; /* its time is 0 unless it covers this backup */
     bool is_suspect;                 /* core/comparison.h */
-    bool is_ambiguous;               /* another snapshot has its time, but other content */
     bool was_stopped;                /* these three: see the tags in core/snapshot.h */
     int64_t period_s, written_s;
     char uuid[37]; /* of the VM, in lower case; "" if it has none */
@@ -24,8 +25,11 @@ extern const StoragePlugin storage_restic;
 
 const ResticBackup *restic_backup_of(const StorageVolume *volume); /* NULL for another format */
 
+StorageOwner restic_snapshot_owner(const ResticSnapshot *snapshot);
+
 /** restic_backups_list: appends StorageVolume. A repository that is missing, damaged or has another
- *  password is logged and left out. @vmid: 0: all */
+ *  password is logged and left out. Of several backups with one VM ID and time, only this cluster's
+ *  keeps the name without a suffix. @vmid: 0: all */
 bool restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray *volumes,
                          GError **error);
 

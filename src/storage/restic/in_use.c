@@ -1,16 +1,22 @@
 #include "storage/restic/in_use.h"
 #include <string.h>
 #include "base/json.h"
+#include "storage/restic/core/name.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
 #define DIRECTORY Q_PVE_DIR "/" RESTIC_RESTORES_DIR
 
+/* A name may gain or lose its suffix during a restore. */
 static bool
 names(const char *id, const char *backup)
 {
-    return g_str_has_prefix(backup, id)
-           && backup[strlen(id)] == (strchr(id, ':') != NULL ? '\0' : ':');
+    size_t length = restic_volume_plain_length(id);
+
+    if (strchr(id, ':') == NULL) {
+        return g_str_has_prefix(backup, id) && backup[strlen(id)] == ':';
+    }
+    return length == restic_volume_plain_length(backup) && strncmp(id, backup, length) == 0;
 }
 
 bool

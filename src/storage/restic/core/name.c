@@ -32,11 +32,23 @@ restic_volume_name(uint32_t vmid, int64_t time_s)
     return g_strdup_printf(VOLUME_PREFIX "%u/%s", vmid, time);
 }
 
+size_t
+restic_volume_plain_length(const char *name)
+{
+    const char *end = strrchr(name, 'Z');
+
+    return end != nullptr && end[1] != '\0' && q_matches("-[0-9a-f]{8}", end + 1)
+               ? (size_t)(end + 1 - name)
+               : strlen(name);
+}
+
 bool
 restic_volume_parse(const char *name, uint32_t *vmid, int64_t *time_s, GError **error)
 {
-    if (!q_matches(VOLUME_PREFIX VMID "/[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-5][0-9]){2}Z", name)
-        || !restic_time_parse(strrchr(name, '/') + 1, time_s)) {
+    g_autofree char *plain = g_strndup(name, restic_volume_plain_length(name));
+
+    if (!q_matches(VOLUME_PREFIX VMID "/[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-5][0-9]){2}Z", plain)
+        || !restic_time_parse(strrchr(plain, '/') + 1, time_s)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "'%s' is not the name of a backup, such as "
                            "backup/vm/100/2027-01-01T02:30:00Z",

@@ -89,6 +89,25 @@ restic_snapshot_number(const ResticSnapshot *snapshot, const char *name)
     return number;
 }
 
+ResticSuffix
+restic_snapshot_suffix(const ResticSnapshot *snapshot)
+{
+    g_autofree char *cluster = restic_snapshot_tag(snapshot, RESTIC_TAG_CLUSTER);
+    g_autofree char *facts = g_strconcat(restic_id_text(&snapshot->tree).text, cluster, nullptr);
+    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, facts, -1);
+    ResticSuffix suffix = { "-" };
+
+    g_strlcat(suffix.text, digest, sizeof suffix.text);
+    return suffix;
+}
+
+bool
+restic_snapshot_is_same(const ResticSnapshot *a, const ResticSnapshot *b)
+{
+    return a->time_s == b->time_s && restic_id_equal(&a->tree, &b->tree)
+           && strcmp(restic_snapshot_suffix(a).text, restic_snapshot_suffix(b).text) == 0;
+}
+
 void
 restic_snapshot_set_tag(ResticSnapshot *snapshot, const char *name, const char *value)
 {

@@ -7,8 +7,10 @@
 
 #define RESTIC_TAG_PROTECTED "protected"
 #define RESTIC_TAG_NOTES "notes"
-#define RESTIC_TAG_SIZE "size" /* of the disks, in bytes */
-#define RESTIC_TAG_DATA "data" /* of their chunks that are not zero */
+#define RESTIC_TAG_SIZE "size"       /* of the disks, in bytes */
+#define RESTIC_TAG_DATA "data"       /* of their chunks that are not zero */
+#define RESTIC_TAG_CLUSTER "cluster" /* these two: storage/core/owner.h */
+#define RESTIC_TAG_JOB "job"
 
 /* For a recovery at another site. */
 #define RESTIC_TAG_STOPPED "stopped" /* the VM was not running */
@@ -35,6 +37,17 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticSnapshot, restic_snapshot_free)
 char *restic_snapshot_tag(const ResticSnapshot *snapshot, const char *name);
 bool restic_snapshot_has_tag(const ResticSnapshot *snapshot, const char *name);
 uint64_t restic_snapshot_number(const ResticSnapshot *snapshot, const char *name); /* or 0 */
+
+/** restic_snapshot_is_same: whether both are one backup, perhaps with other notes, or in different
+ *  repositories. Two clusters can make different backups in the same second. */
+bool restic_snapshot_is_same(const ResticSnapshot *a, const ResticSnapshot *b);
+
+/* Tells a backup from others with its time: "-1a2b3c4d". Its copies have the same suffix. */
+typedef struct {
+    char text[10];
+} ResticSuffix;
+
+ResticSuffix restic_snapshot_suffix(const ResticSnapshot *snapshot);
 
 /** restic_snapshot_set_tag: @value: any UTF-8 text; NULL removes the tag */
 void restic_snapshot_set_tag(ResticSnapshot *snapshot, const char *name, const char *value);
