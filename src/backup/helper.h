@@ -19,6 +19,7 @@ typedef struct {
     /** poll: (nullable): called several times a second; false ends the step with @error */
     bool (*poll)(gpointer data, GError **error);
     gpointer data;
+    bool *is_full; /* (out) (optional): the step has failed at a limit, or for lack of space */
 } BackupWatch;
 
 /** backup_helper_call: never waits for a helper that it has killed.

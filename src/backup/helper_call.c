@@ -70,6 +70,9 @@ handle_message(Call *call, const char *line, size_t length, GError **error)
         return q_prefix_error(error, "the backup helper's output: ");
     }
     if (json_object_has_member(message, "error")) {
+        if (call->watch->is_full != NULL) {
+            *call->watch->is_full = q_json_bool(message, "full", false);
+        }
         return q_set_error(error, Q_ERROR_IO, "%s", q_json_string(message, "error", ""));
     }
     if (q_json_object(message, "result") != NULL) {

@@ -37,14 +37,12 @@ send_message(JsonObject *message)
     return sent;
 }
 
-static void
-send_text(const char *name, const char *text)
+static JsonObject *
+text_message(const char *name, const char *text)
 {
-    JsonObject *message = json_object_new();
     g_autofree char *valid = g_utf8_make_valid(text, -1);
 
-    json_object_set_string_member(message, name, valid);
-    send_message(message);
+    return q_json_with_string(name, valid);
 }
 
 void
@@ -55,7 +53,7 @@ helper_log(const char *level, const char *format, ...)
     va_start(args, format);
     g_autofree char *text = g_strdup_vprintf(format, args);
     va_end(args);
-    send_text(level, text);
+    send_message(text_message(level, text));
 }
 
 /* Nobody is left to publish or delete the partial archive. */
@@ -126,7 +124,10 @@ backup_helper_main(void)
     helper.vmid = helper.request != NULL ? (uint32_t)q_json_int(helper.request, "vmid", 0) : 0;
     helper.result = json_object_new();
     if (helper.request == NULL || !run_step(&helper, &error)) {
-        send_text("error", error->message);
+        JsonObject *message = text_message("error", error->message);
+
+        json_object_set_boolean_member(message, "full", error->code == Q_ERROR_FULL);
+        send_message(message);
     } else {
         JsonObject *message = json_object_new();
 

@@ -1,7 +1,7 @@
 backup_deps = [backup_core_dep, access_core_dep, notify_dep, replication_dep, task_dep]
 backup = static_library('backup',
   'ages.c', 'audit.c', 'host_options.c', 'identity.c', 'origin.c', 'retention.c',
-  'restic/config_archives.c', 'restic/copy.c', 'restic/site.c', 'restic/sync.c', 'restic/task_log.c',
+  'restic/compaction.c', 'restic/config_archives.c', 'restic/copy.c', 'restic/site.c', 'restic/sync.c', 'restic/task_log.c',
   'archive.c', 'archive_input.c', 'archive_output.c', 'cancel.c', 'capture.c', 'disk.c', 'extract.c',
   'helper_call.c', 'helper_main.c', 'hook.c', 'job_fault.c', 'jobs.c', 'log.c', 'options.c', 'queue.c',
   'config_archive.c', 'config_job.c', 'read_ahead.c', 'report.c', 'schedule.c', 'sha256.c',

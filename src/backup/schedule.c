@@ -19,6 +19,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 #include "task/task.h"
 
 #define MISSED "has no repeat-missed, and a node was offline, so it has not backed up VM"
@@ -27,6 +28,8 @@ enum {
     TICK_US = 1000 * 1000,
     RESTART_MS = 10000, /* between two tasks for the same run of a job */
     SWEEP_MS = 10000,   /* between two searches for destroyed VMs and deleted jobs */
+    BEGIN_WAIT_MS = 5000,
+    BEGIN_POLL_MS = 200,
 };
 
 /* The last task that this daemon has started for a job. */
@@ -197,13 +200,14 @@ fail_departed(const Schedule *schedule, BackupJobState *state, GHashTable *optio
 }
 
 /* The conditional write decides which node begins the run. */
-static void
-begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, uint64_t version)
+static bool
+begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, uint64_t version,
+          GError **error)
 {
-    g_autoptr(GPtrArray) guests = backup_guests(schedule->cfs, NULL);
+    g_autoptr(GPtrArray) guests = backup_guests(schedule->cfs, error);
 
     if (guests == NULL) {
-        return; /* retried in a second */
+        return false;
     }
     g_autoptr(GHashTable) options = backup_job_options(job);
     g_autoptr(GArray) vmids = backup_guests_select(guests, options);
@@ -221,18 +225,19 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
     if (failure != NULL) {
         backup_job_state_fail_run(state, failure);
     }
-    if (backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)) {
-        q_info("backup job '%s' is due: %u %s", q_section_id(job), vmids->len,
-               q_plural(vmids->len, "VM", "VMs"));
-        report_vms(schedule, job, "is due again, but its previous run has not backed up VM",
-                   overdue);
-        report_vms(schedule, job, "lists IDs for which there is no VM:", missing);
-        report_vms(schedule, job, "is only for one node, and so has not backed up VM", departed);
-        report_vms(schedule, job, MISSED, missed);
-        if (failure != NULL) {
-            report_failure(schedule, job, failure);
-        }
+    if (!backup_job_state_write(schedule->cfs, q_section_id(job), state, version, error)) {
+        return false;
     }
+    q_info("backup job '%s' is due: %u %s", q_section_id(job), vmids->len,
+           q_plural(vmids->len, "VM", "VMs"));
+    report_vms(schedule, job, "is due again, but its previous run has not backed up VM", overdue);
+    report_vms(schedule, job, "lists IDs for which there is no VM:", missing);
+    report_vms(schedule, job, "is only for one node, and so has not backed up VM", departed);
+    report_vms(schedule, job, MISSED, missed);
+    if (failure != NULL) {
+        report_failure(schedule, job, failure);
+    }
+    return true;
 }
 
 /* Returns: (nullable): NULL if the job is not to run */
@@ -264,13 +269,77 @@ advance(Schedule *schedule, const QSection *job, BackupJobState *state, uint64_t
     BackupJobStep step = backup_job_state_advance(state, &clock);
 
     if (step == BACKUP_JOB_DUE) {
-        begin_run(schedule, job, state, version);
+        begin_run(schedule, job, state, version, NULL); /* or again in a second */
     } else if (step != BACKUP_JOB_WAITS
                && backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)
                && step == BACKUP_JOB_MISSED) {
         report_failure(schedule, job, state->result);
     }
     return step == BACKUP_JOB_WAITS;
+}
+
+/* A VM on an offline node can stay pending for days, and must not hold up the others. */
+static bool
+check_idle(CfsClient *cfs, const char *id, const BackupJobState *state, GError **error)
+{
+    g_autoptr(GPtrArray) guests = backup_guests(cfs, error);
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+
+    for (guint i = 0; guests != NULL && i < state->pending->len; i++) {
+        const BackupGuest *guest =
+            backup_guests_find(guests, g_array_index(state->pending, BackupPending, i).vmid);
+
+        if (guest != NULL && g_hash_table_contains(online, guest->node)) {
+            return q_set_error(error, Q_ERROR_BUSY, "backup job '%s' is already running", id);
+        }
+    }
+    return guests != NULL;
+}
+
+bool
+backup_schedule_check_idle(CfsClient *cfs, const char *id, GError **error)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_read(cfs, id, NULL, error);
+
+    return state != NULL && check_idle(cfs, id, state, error);
+}
+
+static bool
+begin_now(CfsClient *cfs, const QSection *job, int64_t now_s, GError **error)
+{
+    uint64_t version;
+    g_autoptr(BackupJobState) state =
+        backup_job_state_read(cfs, q_section_id(job), &version, error);
+
+    if (state == NULL || !check_idle(cfs, q_section_id(job), state, error)) {
+        return false;
+    }
+    if (state->run_s == now_s) { /* the time identifies a run */
+        return q_set_error(error, Q_ERROR_CONFLICT, "the job has already run in this second");
+    }
+    /* Otherwise quorate-schedd would fail the run of a job that has just been disabled. */
+    g_free(state->schedule);
+    state->schedule = q_section_get_bool(job, "enabled", true)
+                          ? g_strdup(q_section_get(job, "schedule", ""))
+                          : NULL;
+    state->since_s = now_s;
+    return begin_run(&(Schedule){ .cfs = cfs }, job, state, version, error);
+}
+
+bool
+backup_schedule_begin_now(CfsClient *cfs, const QSection *job, int64_t *run_s, GError **error)
+{
+    for (QWait wait = q_wait_begin(BEGIN_WAIT_MS, BEGIN_POLL_MS);;) {
+        g_autoptr(GError) cause = NULL;
+
+        *run_s = q_clock_wall_s();
+        if (begin_now(cfs, job, *run_s, &cause)) {
+            return true;
+        }
+        if (cause->code != Q_ERROR_CONFLICT || !q_wait_pause(&wait, NULL)) {
+            return q_propagate_error(error, &cause);
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ this node's part */
@@ -321,8 +390,7 @@ start_config_task(Schedule *schedule, const QSection *job, int64_t run_s)
         return;
     }
     g_hash_table_insert(schedule->config_runs, g_strdup(id), g_memdup2(&run_s, sizeof run_s));
-    if (!backup_job_saves_config(job) || !q_section_get_bool(job, "enabled", true)
-        || q_clock_wall_s() - run_s > BACKUP_GRACE_S
+    if (!backup_job_saves_config(job) || q_clock_wall_s() - run_s > BACKUP_GRACE_S
         || strcmp(q_section_get(job, "node", self), self) != 0) {
         return;
     }

@@ -8,6 +8,7 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
+#include "backup/restic/compaction.h"
 #include "backup/restic/site.h"
 #include "backup/task_note.h"
 #include "backup/weakness.h"
@@ -43,6 +44,7 @@ typedef struct {
     QFileLock *slot;
     GPtrArray *results;
     bool has_recorded_destroyed;
+    bool is_compacted;
 } Run;
 
 static void
@@ -174,6 +176,7 @@ load_options(Run *run, GHashTable *given, GError **error)
                                     .options = run->options,
                                     .stream = run->task->stream,
                                     .protected_max = protected_max(run),
+                                    .is_compacted = &run->is_compacted,
                                     .log = &run->log,
                                     .hook = hook_of(run) };
     return open_script(run, error);
@@ -275,6 +278,7 @@ record_vms(Run *run, uint32_t vmid)
         backup_warn(&run->log, "cannot record which VMs were destroyed: %s", error->message);
     }
     run->has_recorded_destroyed = true;
+    restic_compaction_reserve(section);
 }
 
 static void

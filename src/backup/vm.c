@@ -87,7 +87,7 @@ may_continue(gpointer data, GError **error)
 static JsonObject *
 run_step(Backup *backup, const char *step, GError **error)
 {
-    BackupWatch watch = { backup->log, BACKUP_STALL_MS, may_continue, backup };
+    BackupWatch watch = { backup->log, BACKUP_STALL_MS, may_continue, backup, &backup->is_full };
 
     return backup_helper_call(step, backup->target, &watch, error);
 }
@@ -137,6 +137,7 @@ check_vm(Backup *backup, GError **error)
                    ? q_set_error(error, Q_ERROR_UNSUPPORTED, "containers cannot be backed up")
                    : q_set_error(error, Q_ERROR_BUSY, "VM %u is on node '%s' now", vmid, node);
     }
+    g_free(backup->result->name);
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
     json_object_set_object_member(backup->target, "identity",
                                   backup_identity(guest_config_main(file->config)));
@@ -214,8 +215,14 @@ prepare_target(Backup *backup, GError **error)
     if (protects) {
         json_object_set_int_member(backup->target, "protected-max", backup->request->protected_max);
     }
+    if (backup->format->preparing != NULL) {
+        backup->format->preparing(backup);
+    }
     g_autoptr(JsonObject) result = run_step(backup, "prepare", error);
     if (result == NULL) {
+        /* A compaction does not help against a limit of the number of backups. */
+        backup->is_full &= q_json_int(backup->target, "count-max", -1) < 0
+                           && q_json_int(backup->target, "protected-max", -1) < 0;
         return false;
     }
     backup->format->prepared(backup, result);
@@ -446,7 +453,7 @@ commit(Backup *backup, GError **error)
                                  .node = cfs_client_node(backup->call.cfs),
                                  .vmid = vmid };
     g_autofree char *notes = backup_notes_expand(template != NULL ? template : "", &values, error);
-    BackupWatch watch = { backup->log, BACKUP_STALL_MS };
+    BackupWatch watch = { backup->log, BACKUP_STALL_MS, .is_full = &backup->is_full };
 
     if (notes == NULL) {
         return false;
@@ -469,17 +476,18 @@ run(Backup *backup, GError **error)
 {
     bool to_file = backup->request->stream == NULL;
 
-    return describe_owner(backup, error) && check_vm(backup, error)
+    return backup_check_cancelled(error) && describe_owner(backup, error) && check_vm(backup, error)
            && describe_target(backup, error) && (!to_file || prepare_target(backup, error))
            && backup_hook_run(&backup->hook, "backup-start", error) && copy(backup, error)
            && (!to_file || commit(backup, error))
            && backup_hook_run(&backup->hook, "backup-end", error);
 }
 
-BackupResult *
-backup_vm(const BackupRequest *request, uint32_t vmid)
+/* Returns: whether to try again, because the target was full and has been compacted */
+static bool
+attempt(const BackupRequest *request, BackupResult *result, int64_t started_ms)
 {
-    BackupResult *result = g_new0(BackupResult, 1);
+    uint32_t vmid = result->vmid;
     g_auto(Backup) backup = { .request = request,
                               .format = &backup_format_vma,
                               .options = request->options,
@@ -488,20 +496,20 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
                               .result = result,
                               .hook = request->hook,
                               .target = json_object_new() };
-    int64_t started_ms = q_clock_mono_ms();
     g_autoptr(GError) error = NULL;
 
-    backup.call.vmid = result->vmid = vmid;
+    backup.call.vmid = vmid;
     backup.hook.vmid = vmid;
     backup.hook.mode = backup_option(request->options, "mode");
     backup.hook.poll = may_continue;
     backup.hook.data = &backup;
     backup.call.say = backup_log_say;
     backup.call.data = request->log;
-    result->started_s = q_clock_wall_s();
-    backup_log_begin_vm(request->log);
-    backup_info(request->log, "Starting Backup of VM %u (qemu)", vmid);
     bool succeeded = run(&backup, &error);
+    if (!succeeded && backup.is_full && backup.format->make_room != NULL
+        && backup.format->make_room(&backup, error)) {
+        return true;
+    }
     result->duration_s = (q_clock_mono_ms() - started_ms) / 1000;
     if (succeeded) {
         g_autofree char *duration = backup_duration_text(result->duration_s);
@@ -517,5 +525,20 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
         backup_hook_notify(&backup.hook, "backup-abort");
     }
     backup.format->end(&backup);
+    *request->is_compacted &= !succeeded; /* its retention has made more data unused */
+    return false;
+}
+
+BackupResult *
+backup_vm(const BackupRequest *request, uint32_t vmid)
+{
+    BackupResult *result = g_new(BackupResult, 1);
+    int64_t started_ms = q_clock_mono_ms();
+
+    *result = (BackupResult){ .vmid = vmid, .started_s = q_clock_wall_s() };
+    backup_log_begin_vm(request->log);
+    backup_info(request->log, "Starting Backup of VM %u (qemu)", vmid);
+    while (attempt(request, result, started_ms)) { /* at most twice: see is_compacted */
+    }
     return result;
 }

@@ -11,6 +11,7 @@ typedef struct {
     int protected_max;   /* protected archives of one VM on the storage; -1: no limit */
     const char *job;     /* (nullable): NULL for a manual backup */
     int64_t period_s;    /* of its job; 0: none */
+    bool *is_compacted;  /* (inout): this task has compacted the storage since its last success */
     BackupLog *log;
     BackupHook hook; /* without the members of one VM */
 } BackupRequest;

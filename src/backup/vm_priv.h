@@ -29,18 +29,24 @@ typedef struct {
     BackupCapture *capture;
     BackupTracking *tracking; /* (nullable) */
     int64_t ha_polled_ms;
+    bool is_full;  /* a step has failed because the target is */
     char *partial; /* (nullable): the volume of its entry in the VM's journal */
 } Backup;
 
 /* In the order of their calls. @result: of the helper's step "prepare" or "write" */
 struct BackupFormat {
-    void (*describe)(Backup *backup); /* (nullable) */
+    void (*describe)(Backup *backup);  /* (nullable) */
+    void (*preparing)(Backup *backup); /* (nullable) */
     void (*prepared)(Backup *backup, JsonObject *result);
     bool (*locked)(Backup *backup, GError **error); /* (nullable) */
     void (*writing)(Backup *backup);
     void (*written)(Backup *backup, JsonObject *result);
     void (*copied)(Backup *backup); /* (nullable): the VM's operation is about to end */
     void (*end)(Backup *backup);    /* also after a failure at any point */
+
+    /** make_room: (nullable): after a backup has failed on a full target. It ends that backup,
+     *  unless it returns false because another attempt would be in vain. */
+    bool (*make_room)(Backup *backup, const GError *failure);
 };
 
 extern const BackupFormat backup_format_vma, backup_format_restic;

@@ -1,9 +1,15 @@
 #include <unistd.h>
+#include "backup/cancel.h"
 #include "backup/core/progress.h"
 #include "backup/options.h"
+#include "backup/restic/compaction.h"
 #include "backup/vm_priv.h"
 #include "notify/notify.h"
 #include "storage/restic/core/comparison.h"
+#include "storage/restic/state.h"
+#include "sys/clock.h"
+#include "sys/wait.h"
+#include "task/task.h"
 
 /* The worker's part of a backup to a storage of the type restic. */
 
@@ -141,10 +147,91 @@ clean_up(Backup *backup)
     }
 }
 
+/* ------------------------------------------------------------------ a full storage */
+
+static bool
+may_compact(const Backup *backup)
+{
+    const QSection *section =
+        storage_set_section(backup->set, backup_option(backup->options, "storage"), NULL);
+
+    return !*backup->request->is_compacted && !q_section_get_bool(section, "append-only", false)
+           && !q_section_get_bool(section, "read-only", false);
+}
+
+/* In a task of root's, because its log names the repositories of other users' VMs. The backup
+ * continues after any result: the repositories that did not fail have been compacted. */
+static void
+compact(Backup *backup)
+{
+    constexpr int64_t POLL_MS = 200;
+    g_autoptr(GError) error = NULL;
+    g_autofree char *text = restic_compaction_start_reclaim(
+        backup->call.cfs, backup_option(backup->options, "storage"), &error);
+    g_autoptr(Upid) upid = text != NULL ? upid_parse(text, &error) : NULL;
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, POLL_MS);
+
+    *backup->request->is_compacted = true;
+    if (upid == NULL) {
+        backup_info(backup->log, "cannot start the compaction: %s", error->message);
+        return;
+    }
+    while (task_running(upid)) {
+        if (backup_cancellation() != BACKUP_NOT_CANCELLED || !q_wait_pause(&wait, NULL)) {
+            return;
+        }
+    }
+    g_autofree char *status = task_status(upid);
+    backup_info(backup->log, "the compaction has ended: %s", status);
+}
+
+/* At most once a day, as a storage may stay that full. Servers do not report their space. */
+static void
+compact_if_nearly_full(Backup *backup)
+{
+    constexpr unsigned FREE_MIN_PERCENT = 10;
+    constexpr int64_t DAY_S = 24 * 3600;
+    const char *id = backup_option(backup->options, "storage");
+    Storage *storage = storage_get(backup->set, id, NULL);
+    StorageStatus status = { 0 };
+    bool is_ours = false;
+
+    if (storage == NULL || !may_compact(backup)
+        || q_section_get(storage_section(storage), "repository", "")[0] != '/') {
+        return;
+    }
+    storage_status_known(storage, &status);
+    if (status.active && status.avail_bytes < status.total_bytes / 100 * FREE_MIN_PERCENT
+        && restic_state_claim(backup->call.cfs, id, "nearly-full-day", q_clock_wall_s() / DAY_S,
+                              &is_ours, NULL)
+        && is_ours) {
+        backup_info(backup->log, "storage '%s' has less than %u%% free: compacting it first", id,
+                    FREE_MIN_PERCENT);
+        compact(backup);
+    }
+    storage_status_clear(&status);
+}
+
+/* The backup's own locks have to be gone, or its repository would be skipped. */
+static bool
+make_room(Backup *backup, const GError *failure)
+{
+    if (!may_compact(backup)) {
+        return false;
+    }
+    backup_info(backup->log, "%s; compacting the storage, and trying again", failure->message);
+    backup_hook_notify(&backup->hook, "backup-abort");
+    clean_up(backup);
+    compact(backup);
+    return true;
+}
+
 const BackupFormat backup_format_restic = {
     .describe = describe_repository,
+    .preparing = compact_if_nearly_full,
     .prepared = begin_tracking,
     .writing = log_repository,
     .written = finish_upload,
     .end = clean_up,
+    .make_room = make_room,
 };

@@ -5,6 +5,9 @@
 /* The options of backup/options.h as parameters. */
 extern const ApiSplice api_backup_options;
 
+#define BACKUP_PARAM_ID(Type)                                                                      \
+    API_PARAM(Type, id, API_STRING, .max_length = 50, .pattern = "\\S+", .doc = "The job.")
+
 #define BACKUP_PARAM_EXCLUDE_PATH(Type)                                                            \
     API_PARAM(Type, exclude_path, API_ARRAY, API_NAME("exclude-path"), .optional = true,           \
               .doc = "For containers; has no effect.")
@@ -35,3 +38,8 @@ void api_backup_put_option(JsonObject *row, const char *name, const char *value)
 
 /** api_backup_find_job: Q_ERROR_NOT_FOUND if jobs.cfg has no such job. */
 QSection *api_backup_find_job(const QSectionConfig *config, const char *id, GError **error);
+
+/** api_backup_check_may_run: a run prunes, so it needs the privileges for changing the schedule. */
+[[nodiscard]] bool api_backup_check_may_run(ApiCall *call, const QSection *job, GError **error);
+
+extern const ApiMethod api_backup_job_run;

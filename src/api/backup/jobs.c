@@ -24,16 +24,13 @@
 #define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path " BACKUP_CONFIG_KEYS
 #define DAYS "(mon|tue|wed|thu|fri|sat|sun)"
 
-#define PARAM_ID(Type)                                                                             \
-    API_PARAM(Type, id, API_STRING, .max_length = 50, .pattern = "\\S+", .doc = "The job.")
-
 /* ------------------------------------------------------------------ reading */
 
 typedef struct {
     char *id;
 } IdArgs;
 
-static const ApiParam id_params[] = { PARAM_ID(IdArgs), { 0 } };
+static const ApiParam id_params[] = { BACKUP_PARAM_ID(IdArgs), { 0 } };
 
 static const ApiColumn job_columns[] = {
     { "id", API_STRING, .doc = "The job." },
@@ -249,7 +246,7 @@ static const ApiParam create_params[] = {
 };
 
 static const ApiParam update_params[] = {
-    PARAM_ID(JobArgs),
+    BACKUP_PARAM_ID(JobArgs),
     JOB_PARAMS,
     PARAM_DOW(),
     API_PARAM(JobArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
@@ -625,6 +622,12 @@ check_config_job(ApiCall *call, const QSection *job, const char *action, GError 
                                                                    : BACKUP_CONFIG_STORAGE);
 }
 
+bool
+api_backup_check_may_run(ApiCall *call, const QSection *job, GError **error)
+{
+    return check_privileges(call, job, error) && check_config_job(call, job, "run", error);
+}
+
 static bool
 update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
@@ -711,7 +714,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod job_delete = {
     .verb = API_DELETE,
     .path = "/cluster/backup/{id}",
-    .doc = "Delete a backup job. Its archives stay.",
+    .doc = "Delete a backup job. Its backups stay, and no retention deletes them.",
     .params = id_params,
     .access = "perm(/, Sys.Modify)",
     .as_root = true,
@@ -726,6 +729,7 @@ const ApiMethod *const api_backup_job_methods[] = {
     &job_create,
     &job_update,
     &job_delete,
+    &api_backup_job_run,
     &api_backup_config_now,
     &api_backup_config_scheduled,
     NULL,

@@ -825,6 +825,7 @@ const ApiMethod *const api_storage_methods[] = {
     &api_storage_types,         &api_storage_verify,
     &api_storage_compact,       &api_storage_sync,
     &api_storage_recover,       &api_storage_adopt,
-    &api_storage_approve,       NULL,
+    &api_storage_approve,       &api_storage_reclaim,
+    NULL,
 };
 /* clang-format on */

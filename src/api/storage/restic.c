@@ -1,7 +1,7 @@
 #include "api/storage/restic.h"
 #include <string.h>
 #include "api/files.h"
-#include "backup/restic/upkeep.h"
+#include "backup/restic/compaction.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 
@@ -205,7 +205,7 @@ static const ApiParam verify_params[] = {
 const ApiMethod api_storage_verify = {
     .verb = API_POST,
     .path = "/nodes/{node}/storage/{storage}/verify",
-    .doc = "Check the backups of a restic storage for damage.",
+    .doc = "Check the backups of a restic storage for damage. This also runs each night.",
     .params = verify_params,
     .returns = API_UPID,
     .task = "verify",
@@ -221,13 +221,14 @@ const ApiMethod api_storage_verify = {
 static JsonNode *
 compact_run(ApiCall *call, const void *data, GError **error)
 {
-    return upkeep_run(call, data, restic_compact, error);
+    return upkeep_run(call, data, restic_compaction_run, error);
 }
 
 const ApiMethod api_storage_compact = {
     .verb = API_POST,
     .path = RESTIC_COMPACT_PATH,
-    .doc = "Free the space of deleted backups on a restic storage. This also runs once a week.",
+    .doc = "Free the space of deleted backups on a restic storage. This also runs once a week, and "
+           "when a backup lacks space.",
     .params = (const ApiParam[]){ PARAM_NODE, PARAM_STORAGE, { 0 } },
     .returns = API_UPID,
     .task = RESTIC_COMPACT_TASK,
@@ -238,4 +239,21 @@ const ApiMethod api_storage_compact = {
     .needs_quorum = true,
     .prepare = upkeep_prepare,
     .run = compact_run,
+};
+
+static JsonNode *
+reclaim_run(ApiCall *call, const void *data, GError **error)
+{
+    return upkeep_run(call, data, restic_compaction_reclaim, error);
+}
+
+const ApiMethod api_storage_reclaim = {
+    .name = RESTIC_RECLAIM_METHOD,
+    .doc = "Compact the repositories that are not in use; started by a backup that lacks space.",
+    .params = (const ApiParam[]){ PARAM_NODE, PARAM_STORAGE, { 0 } },
+    .returns = API_UPID,
+    .task = RESTIC_COMPACT_TASK,
+    .access = "root",
+    .as_root = true,
+    .run = reclaim_run,
 };

@@ -5,7 +5,7 @@
 
 /* What the API has only for storages of the type restic. */
 
-extern const ApiMethod api_storage_verify, api_storage_compact;
+extern const ApiMethod api_storage_verify, api_storage_compact, api_storage_reclaim;
 
 /**
  * api_storage_check_restic:
