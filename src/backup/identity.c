@@ -60,6 +60,15 @@ backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identit
                           GError **unreadable)
 {
     g_autoptr(GError) cause = NULL;
+    g_autoptr(StorageVolume) listed =
+        identity != NULL && set != NULL && q_matches("[^/:]+:backup/vm/.*", name)
+            ? storage_volume_stat(set, name, NULL)
+            : NULL;
+    const ResticBackup *backup = listed != NULL ? restic_backup_of(listed) : NULL;
+
+    if (backup != NULL && backup->uuid[0] != '\0') { /* opening it would load the whole index */
+        return backup_is_of_other_vm(set, listed, identity);
+    }
     g_autofree char *text = identity != NULL ? backup_archive_config(set, name, &cause) : NULL;
 
     if (cause != NULL && cause->code != Q_ERROR_INVALID) {

@@ -142,7 +142,8 @@ n sh -c 'cd "$0" && for day in 1 2 3; do : > vzdump-qemu-200-2021_01_0$day-00_00
     : > vzdump-qemu-200-2021_01_01-00_00_00.vma.protected && touch -d "2 days ago" vzdump-qemu-200-2021_01_04-00_00_00.dat' $dump
 same "$(n pvesh get /nodes/node1/storage/local/content --content backup --vmid 200 --output-format json | jq 'map(.ctime) | min')" \
     "$(n date -d 2020-01-01 +%s)" "the time of an archive is that in its name"
-is "$(run node1 vzdump 200 --remove 0 --maxfiles 3)" "*max backup limit of 3*exit 1" "remove=0 refuses to exceed the retention"
+n vzdump 200 --quiet --remove 0 --maxfiles 1
+is "$(run node1 vzdump 200 --remove 0 --maxfiles 1)" "*max backup limit of 1*exit 1" "remove=0 refuses to exceed the retention"
 is "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json | jq -c 'map(.vmid)')" "\[100,101,102,110,200]" "no job selects a VM"
 is "$(run node1 pvesh create /cluster/backup --schedule 2020-01-01 --all 1)" "*never occurs*exit 255" "a job that would never run is refused"
 is "$(run node1 pvesh create /cluster/backup --schedule 2:30 --all 1 --node node9)" "*no such cluster node*exit 255" "so is one for an unknown node"
@@ -156,9 +157,10 @@ soon 60 '*"last-result":"1 of 1 backups failed; VM 998: there is no such VM*' "o
 n pvesh delete /cluster/backup/stale
 same "$(job .comment)" 'a: "b" #c' "its comment is unchanged"
 is "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json | jq -c 'map(.vmid)')" "\[100,101,102,110]" "and its VM counts as backed up"
-n pvesh delete /cluster/backup/often && within 60 lab_says "" worker_pid node1
+has_pruned() { n sh -c 'grep -qs "pruned 1 backup" "$0"/vzdump-qemu-200-*.log' $dump; }
+within 60 has_pruned && n pvesh delete /cluster/backup/often && within 60 lab_says "" worker_pid node1
 kept() { local left; left=$(n ls $dump | grep '^vzdump-qemu-200-.*\.\(vma\|dat\)$'); echo "$(wc -l <<< "$left") $left"; }
-soon 60 "3 *2021_01_01-00_00_00.vma*" "the storage's retention keeps two and the protected one, and no stale partial archive" kept
+soon 60 "7 *2021_01_01-00_00_00.vma*" "the storage's retention keeps two of the job's and the five others, and no stale partial archive" kept
 soon 60 "*\"job-id\":\"stale\"*vzdump backup status (*): backup failed*" "failures are notified" n pvesh get /cluster/notifications/history --output-format json
 
 # --- the age of backups, and a reused ID --------------------------------------------------------------

@@ -30,7 +30,7 @@ SLIPS = {slip.function.__name__: slip for slip in (
     Slip(reused_id, REUSES),
     Slip(damaged_repository, DAMAGES,
          known_faults=("lost_pack", "empty_pack", "empty_index", "unverified_pack", "unverified_index", "reported_index")),
-    Slip(printed_command, FINDINGS, known_faults=("no_backup_job",)),
+    Slip(printed_command, FINDINGS),
     Slip(avoid_rule, ("other_node", "not_strict", "own_node")),
     Slip(renumbered_lun, ("start", "failover")),
 )}

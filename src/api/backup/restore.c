@@ -6,6 +6,7 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/host_options.h"
+#include "backup/identity.h"
 #include "backup/jobs.h"
 #include "base/sorted.h"
 #include "guest/core/pending.h"
@@ -302,6 +303,22 @@ rehearse(ApiCall *call, ApiRestore *restore, VmRestorePlan *plan, GError **error
     }
 }
 
+static void
+log_other_vm(ApiCall *call, const VmRestorePlan *plan)
+{
+    const char *archive = plan->args.archive;
+    g_autoptr(JsonObject) identity =
+        qemu_volume_owner(archive) == plan->args.vmid
+            ? backup_identity_of_vm(api_cfs(call, NULL), plan->args.vmid)
+            : NULL;
+    g_autoptr(GError) unreadable = NULL;
+
+    if (backup_may_be_of_other_vm(plan->set, archive, identity, &unreadable)
+        && unreadable == NULL) {
+        api_log(call, "note: this backup is of another VM that had the ID %u", plan->args.vmid);
+    }
+}
+
 bool
 api_restore_run(ApiCall *call, const ApiRestore *request, GError **error)
 {
@@ -312,6 +329,7 @@ api_restore_run(ApiCall *call, const ApiRestore *request, GError **error)
     if (plan == NULL || restore->vm.rehearses) {
         return plan != NULL && rehearse(call, restore, plan, error);
     }
+    log_other_vm(call, plan);
     int64_t kib_s = api_bandwidth(call, "restore", plan->storages, asked);
     if (restore->vm.is_live) {
         return vm_restore_live(api_ops(call), plan, kib_s, error);

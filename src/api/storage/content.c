@@ -420,9 +420,9 @@ content_run(ApiCall *call, const void *data, GError **error)
         g_ptr_array_remove_index(volumes, i); /* deleted since it was listed */
     }
     g_autoptr(BackupOrigins) origins =
-        storage_has_content(storage, "backup")
-            ? backup_origins_new(api_cfs(call, NULL), set, storage_section(storage), NULL)
-            : NULL;
+        storage_has_content(storage, "backup") ? backup_origins_new(
+            api_cfs(call, NULL), set, storage_set_section(set, args->storage, NULL), NULL)
+                                               : NULL;
     JsonArray *rows = json_array_new();
     bool all =
         api_storage_may_see_all(call, args->storage); /* once: the storage may be in many pools */

@@ -83,6 +83,49 @@ test_other_names(void)
 }
 
 static void
+test_owners(void)
+{
+    const StorageOwner owners[] = {
+        storage_owner_make("ab", "nightly"),  storage_owner_make("ab", "monthly"),
+        storage_owner_make("ab", nullptr),    storage_owner_make("cd", "nightly"),
+        storage_owner_make(nullptr, nullptr), storage_owner_make("ab", "nightly"),
+    };
+    StorageBackup all[G_N_ELEMENTS(owners)];
+    g_autoptr(GPtrArray) backups = g_ptr_array_new();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(owners); i++) {
+        all[i] = (StorageBackup){ .volid = "", .guest = "qemu/100", .owner = owners[i] };
+        g_snprintf(all[i].made, sizeof all[i].made, "2026_02_0%d-00_00_00", (int)i + 1);
+        g_ptr_array_add(backups, &all[i]);
+    }
+    prune_at_noon(&(StoragePrune){ .last = 1 }, backups);
+    for (size_t i = 0; i < G_N_ELEMENTS(owners); i++) {
+        g_assert_cmpstr(all[i].mark, ==, i == 0 ? "remove" : "keep");
+    }
+}
+
+static void
+test_owner_in_log(void)
+{
+#define LINE "2026-02-01 00:00:00 INFO: backup owner: cluster "
+    static const char *const logs[][2] = {
+        { "", "unknown" },
+        { LINE "ab, job night", "unknown" }, /* truncated */
+        { "2026-02-01 00:00:00 INFO: VM Name: " LINE "ab, manual\n", "unknown" },
+        { LINE "ab, manual\n" LINE "ab, job later\n", "manual" },
+        { "first\n" LINE "ab, job manual\n", "job:manual" },
+        { LINE "cd, job nightly\n", "cluster:cd" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(logs); i++) {
+        StorageOwner owner = storage_owner_from_log(logs[i][0]);
+        g_autofree char *text = storage_owner_text(&owner, "ab");
+
+        g_assert_cmpstr(text, ==, logs[i][1]);
+    }
+}
+
+static void
 test_refused(void)
 {
     static const char *const texts[] = { "keep-last", "keep-last=-1", "last=1",
@@ -104,6 +147,8 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/storage/prune/marks", test_marks);
     g_test_add_func("/storage/prune/other-names", test_other_names);
+    g_test_add_func("/storage/prune/owners", test_owners);
+    g_test_add_func("/storage/prune/owner-in-log", test_owner_in_log);
     g_test_add_func("/storage/prune/refused", test_refused);
     return g_test_run();
 }

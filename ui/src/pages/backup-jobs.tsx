@@ -1,6 +1,6 @@
 import { ApiError, attempt, call } from '../api/call.ts';
 import { few, shortTime } from '../core/text.ts';
-import { guestOf, guests, loadTasks, nodeNames, now, onlineNodes, resources, storages } from '../live/store.ts';
+import { guests, nodeNames, now, resources, storages } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, changes, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
@@ -39,11 +39,6 @@ interface Job {
 
 const SHOWN = 20;
 const KEEP = ['keep-last', 'keep-hourly', 'keep-daily', 'keep-weekly', 'keep-monthly', 'keep-yearly'];
-/** Members of a job that are not options of a backup. */
-const OF_THE_JOB = [
-    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed', 'config-dir', 'config-storage'],
-    ...['next-run', 'last-run', 'last-result', 'pending', 'exclude-path'],
-];
 
 const savesConfig = (job: Job) => !!job['config-dir'] || !!job['config-storage'];
 const isConfigOnly = (job: Job) => savesConfig(job) && !job.all && !job.vmid && !job.pool && !job.exclude;
@@ -217,42 +212,6 @@ async function openEdit(job: Job, reload: () => void): Promise<void> {
     });
 }
 
-/** The VMs of the job that no online node can back up. */
-async function unreachableVms(job: Job): Promise<number[]> {
-    const tree = (await call('GET /cluster/backup/{id}/included_volumes', { id: job.id })) as unknown as {
-        children: { id: number }[];
-    };
-    const isOffline = (node?: string) => node !== undefined && !onlineNodes.value.includes(node);
-    return tree.children.map((vm) => vm.id).filter((vmid) => isOffline(guestOf(vmid)?.node));
-}
-
-/** One task on each node; a node without any of the VMs answers "OK". */
-async function runNow(job: Job): Promise<void> {
-    const options = Object.fromEntries(
-        Object.entries(job)
-            .filter(([name]) => !OF_THE_JOB.includes(name))
-            .map(([name, value]: [string, unknown]) => [
-                name,
-                typeof value === 'object' ? propertyText(value ?? {}) : value,
-            ]),
-    );
-    const nodes = job.node ? [job.node] : onlineNodes.value;
-    const configNodes = savesConfig(job) && (!rootOnly() || isConfigOnly(job)) ? nodes.slice(0, 1) : [];
-    const answers = await Promise.allSettled([
-        ...(isConfigOnly(job) ? [] : nodes).map((node) => call('POST /nodes/{node}/vzdump', { ...options, node })),
-        ...configNodes.map((node) => call('POST /nodes/{node}/config-backup', { node, id: job.id })),
-    ]);
-    for (const answer of answers) if (answer.status === 'fulfilled' && answer.value !== 'OK') watch(answer.value);
-    void loadTasks();
-    const refusal = answers.find((answer) => answer.status === 'rejected');
-    if (refusal) throw refusal.reason;
-    const missed = onlineNodes.value.length < nodeNames.value.length ? await unreachableVms(job) : [];
-    if (missed.length > 0) {
-        const list = few(missed.map(String));
-        throw new Error(t('These VMs are not backed up, because their node is offline: {list}', { list }));
-    }
-}
-
 function selectionText(job: Job): string {
     const { pool, vmid, exclude, node } = job;
     const list = (ids: string) => few(ids.split(/[,; ]+/));
@@ -265,8 +224,8 @@ function selectionText(job: Job): string {
 
 function Result({ job }: { job: Job }) {
     const result = job['last-result'];
-    if (!job.enabled) return <State of="disabled" />;
     if (job.pending) return <State of="busy" text={t('{n} {n:VM is|VMs are} pending', { n: job.pending })} />;
+    if (!job.enabled) return <State of="disabled" />;
     if (result === undefined) return <State of="idle" text={t('not run yet')} />;
     return result === 'OK' ? <State of="ok" /> : <State of="error" text={result} />;
 }
@@ -278,7 +237,7 @@ function Actions({ job, reload }: { job: Job; reload: () => void }) {
             title: t('Run {id} now', { id }),
             action: t('Run now'),
             text: t('Each node backs up its VMs of this job.'),
-            run: () => runNow(job),
+            run: () => call('POST /cluster/backup/{id}/run', { id }).then(watch).then(reload),
         });
     const remove = () =>
         confirm({

@@ -24,8 +24,20 @@ function lossOf(guest: Resource, values: Values): string {
         : t('Its disks, snapshots and configuration are replaced. If the restore fails, it is unchanged.');
 }
 
+/** Members of a backup's row in a storage's content. */
+export interface Origin {
+    owner?: string;
+    'other-vm'?: number;
+}
+
+/** What marks a backup that is not of the VM that has its ID now. */
+export function otherVmText(origin: Origin): string | undefined {
+    if (origin.owner?.startsWith('cluster:')) return t('Made by another cluster');
+    return origin['other-vm'] ? t('Of an earlier VM with this ID') : undefined;
+}
+
 /** Restores @archive on @node as a new VM, or in the place of @guest, or only tests that it boots. */
-export async function openRestore(node: string, archive: string, guest?: Resource): Promise<void> {
+export async function openRestore(node: string, archive: string, guest?: Resource, origin: Origin = {}): Promise<void> {
     const isRestic = /^[^:]+:backup\/vm\//.test(archive);
     const [vmid, storages, networks] = await Promise.all([
         attempt('GET /cluster/nextid'),
@@ -99,7 +111,7 @@ export async function openRestore(node: string, archive: string, guest?: Resourc
     openForm({
         title: t('Restore'),
         action: t('Restore'),
-        intro: archive,
+        intro: [archive, otherVmText(origin)].filter(Boolean).join(' – '),
         fields,
         values: { target: 'new', vmid: String(vmid ?? ''), unique: guest ? '1' : '0' },
         submit: async (values) => {
@@ -110,7 +122,9 @@ export async function openRestore(node: string, archive: string, guest?: Resourc
                 action: t('Restore'),
                 danger: true,
                 typed: String(guest!.vmid),
-                text: lossOf(guest!, values),
+                text: [origin['other-vm'] && t('This backup is of another VM that had this ID.'), lossOf(guest!, values)]
+                    .filter(Boolean)
+                    .join(' '),
                 run: () => restore(values, { vmid: guest!.vmid, force: 1 }),
             });
         },

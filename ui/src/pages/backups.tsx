@@ -6,14 +6,15 @@ import { entered, openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { openMenu, type Action } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { backupDefaults, backupFields } from './backup-options.ts';
-import { openRestore } from './backup-restore.ts';
+import { openRestore, otherVmText, type Origin } from './backup-restore.ts';
 import { storagesFor } from './choices.ts';
 
-interface Archive {
+interface Archive extends Origin {
     volid: string;
     size: number;
     ctime?: number;
@@ -135,6 +136,8 @@ function verdictOf({ verification, suspect }: Archive): string | undefined {
     return suspect ? t('suspect') : verification && t('passed');
 }
 
+const jobOf = ({ owner = '' }: Archive) => (owner === 'manual' ? t('by hand') : /^job:(.*)/.exec(owner)?.[1]);
+
 const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
     {
         key: 'time',
@@ -149,9 +152,11 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
                         <span class="unseen">{t('The backup is protected')}</span>
                     </>
                 )}
+                {otherVmText(row) && <State of="warn" text={otherVmText(row)} />}
             </span>
         ),
     },
+    { key: 'owner', title: t('Job'), width: '8rem', wide: true, value: jobOf },
     { key: 'notes', title: t('Notes'), wide: true, value: (row) => row.notes?.split('\n')[0] ?? '' },
     { key: 'storage', title: t('Storage'), wide: true, value: storageOf },
     { key: 'format', title: t('Format'), width: '7rem', wide: true, value: (row) => row.format },
@@ -183,7 +188,7 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
         width: '12rem',
         cell: (row) => (
             <span class="row-actions">
-                <Button writes onClick={() => void openRestore(guest.node!, row.volid, guest).catch(openProblem)}>
+                <Button writes onClick={() => void openRestore(guest.node!, row.volid, guest, row).catch(openProblem)}>
                     {t('Restore')}
                 </Button>
                 <Button

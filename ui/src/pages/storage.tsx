@@ -9,9 +9,10 @@ import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { PermissionsOn } from './acl.tsx';
+import type { Origin } from './backup-restore.ts';
 import { downloadUrl, Upload } from './upload.tsx';
 
-interface Volume {
+interface Volume extends Origin {
     volid: string;
     content: string;
     format: string;
@@ -51,8 +52,8 @@ function Content({ node, storage }: { node: string; storage: string }) {
                 setTimeout(list.reload, 1000);
             },
         });
-    const restore = async ({ volid, vmid = 0 }: Volume) =>
-        (await import('./backup-restore.ts')).openRestore(node, volid, guestOf(vmid));
+    const restore = async ({ volid, vmid = 0, ...origin }: Volume) =>
+        (await import('./backup-restore.ts')).openRestore(node, volid, guestOf(vmid), origin);
     const upkeep = (path: 'verify' | 'compact') =>
         call(`POST /nodes/{node}/storage/{storage}/${path}`, { node, storage }).then(follow, openProblem);
     const site = async (form: 'openSync' | 'openRecover') => (await import('./second-site.ts'))[form](node, storage);

@@ -73,6 +73,7 @@ const TYPES: Record<string, string> = {
     verify: later('Verify backups'),
     sync: later('Copy backups'),
     siterecover: later('Recover a site'),
+    backupjob: later('Run a backup job'),
     compact: later('Free unused space'),
     prunebackups: later('Prune backups'),
     'auth-realm-sync': later('Synchronize the realm'),

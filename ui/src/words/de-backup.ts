@@ -123,8 +123,11 @@ export const deBackup: Record<string, string> = {
     'Configuration storage': 'Speicher für die Konfiguration',
     'Also saves /etc/pve, with all keys, on this storage. Only root@pam can set it.':
         'Sichert auch /etc/pve mit allen Schlüsseln auf diesem Speicher. Nur root@pam darf ihn festlegen.',
-    'These VMs are not backed up, because their node is offline: {list}':
-        'Diese VMs werden nicht gesichert, weil ihr Knoten offline ist: {list}',
+    'Made by another cluster': 'Von einem anderen Cluster',
+    'Of an earlier VM with this ID': 'Von einer früheren VM mit dieser ID',
+    'This backup is of another VM that had this ID.': 'Diese Sicherung stammt von einer anderen VM mit dieser ID.',
+    'by hand': 'von Hand',
+    'Run a backup job': 'Sicherungsauftrag ausführen',
     'It has no recent backup. HA does not protect against deleted data.':
         'Sie hat keine aktuelle Sicherung. HA schützt nicht vor gelöschten Daten.',
     'Free unused space': 'Ungenutzten Platz freigeben',
