@@ -2,6 +2,7 @@
 #include <signal.h>
 
 static volatile sig_atomic_t stopped; /* a signal handler has nothing else to write to */
+static _Atomic int count;
 static int holds;
 static struct sigaction old_term, old_int;
 
@@ -9,6 +10,7 @@ static void
 on_stop(int number)
 {
     stopped = 1;
+    count++;
 }
 
 void
@@ -36,6 +38,12 @@ bool
 q_stop_is_held(void)
 {
     return holds > 0;
+}
+
+int
+q_stop_count(void)
+{
+    return count;
 }
 
 bool

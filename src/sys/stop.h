@@ -12,3 +12,6 @@ void q_stop_hold(void);
 void q_stop_release(void);
 bool q_stop_is_held(void);
 bool q_stop_take(void); /* there was a signal since: true once */
+
+/** q_stop_count: rises with each deferred signal. Any thread may read it. */
+int q_stop_count(void);

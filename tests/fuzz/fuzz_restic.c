@@ -140,13 +140,16 @@ check_sealed(const char *text, size_t length)
 static void
 check_names(const char *text, size_t length)
 {
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GArray) listing = restic_listing_new();
+    g_autoptr(GBytes) response = g_bytes_new_static(text, length);
     g_autofree char *next = NULL;
     ResticName name;
     uint32_t vmid;
     int64_t time_s;
 
-    s3_parse_listing(text, length, names, &next, NULL);
+    (void)s3_parse_listing(text, length, listing, &next, NULL);
+    (void)restic_listing_add_rest(listing, response, NULL);
+    s3_parse_error(response);
     restic_volume_parse(text, &vmid, &time_s, NULL);
     if (restic_name_parse(text, &name)) {
         g_assert_null(strchr(name.series, '/'));

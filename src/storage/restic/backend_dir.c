@@ -29,6 +29,9 @@ typedef struct Call {
     char *repository, *path;
     GBytes *content;
     GPtrArray *names;
+    GArray *listing;
+    uint64_t offset;
+    size_t length;
     int64_t age_s;
     GError *error;
 } Call;
@@ -42,6 +45,7 @@ call_free(gpointer data)
     g_free(call->path);
     g_clear_pointer(&call->content, g_bytes_unref);
     g_clear_pointer(&call->names, g_ptr_array_unref);
+    g_clear_pointer(&call->listing, g_array_unref);
     g_clear_error(&call->error);
     g_free(call);
 }
@@ -57,7 +61,7 @@ static Call *
 call_new(ResticBackend *backend, ResticFile file, bool (*run)(Call *call))
 {
     Call *call = g_new0(Call, 1);
-    g_autofree char *prefix = g_strndup(is_pack(file) ? file.name : "", 2);
+    g_autofree char *prefix = g_strndup(is_pack(file) && file.name != NULL ? file.name : "", 2);
 
     call->run = run;
     call->repository = g_build_filename(((Directory *)backend)->path, file.repository, NULL);
@@ -300,6 +304,44 @@ dir_load(ResticBackend *backend, ResticFile file, GError **error)
 }
 
 static bool
+run_load_range(Call *call)
+{
+    int fd = open(call->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd < 0) {
+        return q_set_error_errno(&call->error, errno, "cannot open '%s'", call->path);
+    }
+    g_autofree char *bytes = g_malloc(call->length);
+    size_t done = 0;
+    ssize_t got = 1;
+    while (done < call->length && (got > 0 || (got < 0 && errno == EINTR))) {
+        got = pread(fd, bytes + done, call->length - done, (off_t)(call->offset + done));
+        done += (size_t)MAX(got, 0);
+    }
+    int failure = errno;
+    close(fd);
+    if (done < call->length) {
+        return got == 0
+                   ? q_set_error(&call->error, Q_ERROR_INVALID, "'%s' is too short", call->path)
+                   : q_set_error(&call->error, Q_ERROR_IO, "cannot read '%s': %s", call->path,
+                                 g_strerror(failure));
+    }
+    call->content = g_bytes_new_take(g_steal_pointer(&bytes), done);
+    return true;
+}
+
+static GBytes *
+dir_load_range(ResticBackend *backend, ResticFile file, uint64_t offset, size_t length,
+               GError **error)
+{
+    g_autoptr(Call) call = call_new(backend, file, run_load_range);
+
+    call->offset = offset;
+    call->length = length;
+    return perform(backend, &call, error) ? g_steal_pointer(&call->content) : nullptr;
+}
+
+static bool
 run_list(Call *call)
 {
     DIR *directory = opendir(call->path);
@@ -324,6 +366,62 @@ dir_list(ResticBackend *backend, ResticFile type, GError **error)
     return perform(backend, &call, error) ? g_steal_pointer(&call->names) : NULL;
 }
 
+static bool
+run_list_sizes(Call *call)
+{
+    call->listing = restic_listing_new();
+    if (!run_list(call)) {
+        return false;
+    }
+    for (guint i = 0; i < call->names->len; i++) {
+        const char *name = call->names->pdata[i];
+        g_autofree char *path = g_build_filename(call->path, name, nullptr);
+        struct stat info;
+
+        if (stat(path, &info) == 0) {
+            restic_listing_add(call->listing, name, info.st_size,
+                               (uint64_t)info.st_mtim.tv_sec * 1000000000
+                                   + (uint64_t)info.st_mtim.tv_nsec);
+        } else if (errno != ENOENT) {
+            return q_set_error_errno(&call->error, errno, "cannot list '%s'", path);
+        }
+    }
+    return true;
+}
+
+static bool
+add_directory(ResticBackend *backend, ResticFile type, GArray *listing, GError **error)
+{
+    g_autoptr(Call) call = call_new(backend, type, run_list_sizes);
+
+    if (!perform(backend, &call, error)) {
+        return false;
+    }
+    g_array_append_vals(listing, call->listing->data, call->listing->len);
+    return true;
+}
+
+/* Each of the 256 directories of packs has its own time limit. */
+static bool
+dir_list_sizes(ResticBackend *backend, ResticFile type, GArray *listing, GError **error)
+{
+    if (!is_pack(type)) {
+        return add_directory(backend, type, listing, error);
+    }
+    g_autoptr(GPtrArray) prefixes = dir_list(backend, type, error);
+    for (guint i = 0; prefixes != nullptr && i < prefixes->len; i++) {
+        const char *prefix = prefixes->pdata[i];
+        g_autofree char *directory = g_build_filename(type.type, prefix, nullptr);
+
+        if (strlen(prefix) == 2 && g_ascii_isxdigit(prefix[0]) && g_ascii_isxdigit(prefix[1])
+            && !add_directory(backend, (ResticFile){ type.repository, directory }, listing,
+                              error)) {
+            return false;
+        }
+    }
+    return prefixes != nullptr;
+}
+
 static void
 dir_free(ResticBackend *backend)
 {
@@ -339,6 +437,8 @@ restic_backend_dir(const char *path)
     directory->backend = (ResticBackend){ .make = dir_make,
                                           .save = dir_save,
                                           .load = dir_load,
+                                          .load_range = dir_load_range,
+                                          .list_sizes = dir_list_sizes,
                                           .list = dir_list,
                                           .remove = dir_remove,
                                           .age_s = dir_age_s,

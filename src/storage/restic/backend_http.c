@@ -1,112 +1,186 @@
+#include <inttypes.h>
 #include <string.h>
-#include "base/json.h"
+#include <unistd.h>
+#include "storage/restic/core/response.h"
 #include "storage/restic/core/s3.h"
 #include "storage/restic/http.h"
 #include "sys/clock.h"
+#include "sys/stop.h"
 #include "sys/wait.h"
 
 /* Repositories on a server that speaks restic's REST protocol or S3.
  * Source: restic's documentation, "REST Backend" and "Repository Layout". */
 
-enum { RETRY_MS = 20000, RETRY_PAUSE_MS = 1000, PAGES_MAX = 10000 };
+constexpr int PAGES_MAX = 10000;
+constexpr int64_t STOP_POLL_MS = 100;
+constexpr size_t RESPONSE_MAX_BYTES = 256 << 20; /* a REST listing of 2.8 million packs */
 
 typedef struct {
     ResticBackend backend;
     ResticHttp *http;
     bool is_s3;
     char *scheme, *host; /* with its port */
-    char *bucket;        /* "/NAME" on S3, else "" */
+    char *bucket;        /* "/NAME" if it is a part of the path, else "" */
     char *prefix;        /* "", or ends with a slash */
     char *user, *secret, *region;
+    _Atomic ResticServerState state;
+    int stop_count; /* when this was opened */
 } Server;
 
 typedef struct {
     const char *method, *path, *query;
-    GBytes *body; /* (nullable) */
+    GBytes *body;      /* (nullable) */
+    const char *range; /* (nullable) */
+    GArray *listing;   /* (nullable): gets the response */
+    size_t max_bytes;  /* of the file that is loaded; 0: this loads none */
+
+    long status;     /* (out) */
+    char *next_page; /* (out) (nullable) (transfer full) */
 } Request;
+
+/* ------------------------------------------------------------------ requests */
 
 static char **
 headers_of(const Server *server, const Request *request)
 {
-    if (!server->is_s3) {
-        return g_strsplit("Accept: application/vnd.x.restic.rest.v2", "\n", -1);
+    if (server->is_s3) {
+        return s3_signed_headers(&(S3Request){ .method = request->method,
+                                               .host = server->host,
+                                               .path = request->path,
+                                               .query = request->query,
+                                               .body = request->body,
+                                               .now_s = q_clock_wall_s(),
+                                               .region = server->region,
+                                               .access_key = server->user,
+                                               .secret_key = server->secret,
+                                               .range = request->range });
     }
-    g_autoptr(GBytes) body =
-        request->body != NULL ? g_bytes_ref(request->body) : g_bytes_new("", 0);
-    char **headers = s3_signed_headers(&(S3Request){ .method = request->method,
-                                                     .host = server->host,
-                                                     .path = request->path,
-                                                     .query = request->query,
-                                                     .body = restic_id_of_bytes(body),
-                                                     .now_s = q_clock_wall_s(),
-                                                     .region = server->region,
-                                                     .access_key = server->user,
-                                                     .secret_key = server->secret });
-    if (request->body != NULL) { /* a bucket with Object Lock requires it */
-        g_autoptr(GChecksum) md5 = g_checksum_new(G_CHECKSUM_MD5);
-        uint8_t digest[16];
-        size_t length = sizeof digest, count = g_strv_length(headers);
-
-        g_checksum_update(md5, g_bytes_get_data(body, NULL), (gssize)g_bytes_get_size(body));
-        g_checksum_get_digest(md5, digest, &length);
-        g_autofree char *text = g_base64_encode(digest, length);
-        headers = g_renew(char *, headers, count + 2);
-        headers[count] = g_strconcat("Content-MD5: ", text, NULL);
-        headers[count + 1] = NULL;
-    }
+    char **headers = g_new0(char *, 4);
+    headers[0] = g_strdup("Accept: application/vnd.x.restic.rest.v2");
+    headers[1] = g_strdup("Content-Type: application/octet-stream");
+    headers[2] =
+        request->range != nullptr ? g_strconcat("Range: ", request->range, nullptr) : nullptr;
     return headers;
 }
 
 static bool
-check_status(long status, GError **error)
+read_listing(const Server *server, Request *request, GBytes *response, GError **error)
 {
-    switch (status) {
-    case 401:
-    case 403:
-        return q_set_error(error, Q_ERROR_DENIED,
-                           "the server refuses it (HTTP %ld): check the options username and "
-                           "server-secret, and whether the server is append-only or read-only",
-                           status);
-    case 404:
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "not found (HTTP 404)");
-    case 413:
-    case 507:
-        return q_set_error(error, Q_ERROR_FULL, "the server is full (HTTP %ld)", status);
-    case 429:
-    case 502:
-    case 503:
-    case 504:
-        return q_set_error(error, Q_ERROR_UNREACHABLE, "the server is busy (HTTP %ld)", status);
-    default:
-        return status / 100 == 2
-               || q_set_error(error, Q_ERROR_IO, "the server failed (HTTP %ld)%s", status,
-                              status == 500 ? ": it may be full or read-only" : "");
+    return server->is_s3
+               ? s3_parse_listing(g_bytes_get_data(response, nullptr), g_bytes_get_size(response),
+                                  request->listing, &request->next_page, error)
+               : restic_listing_add_rest(request->listing, response, error);
+}
+
+/* @error: not optional */
+static GBytes *
+send_once(Server *server, Request *request, bool *is_transient, GError **error)
+{
+    g_autofree char *url = g_strconcat(server->scheme, "://", server->host, request->path,
+                                       *request->query != '\0' ? "?" : "", request->query, nullptr);
+    g_auto(GStrv) headers = headers_of(server, request);
+    bool is_file = request->max_bytes > 0;
+    ResticHttpRequest http = { .method = request->method,
+                               .url = url,
+                               .headers = headers,
+                               .user = server->is_s3 ? nullptr : server->user,
+                               .password = server->secret,
+                               .body = request->body,
+                               .response_max_bytes =
+                                   is_file ? request->max_bytes : RESPONSE_MAX_BYTES,
+                               .watcher = &server->backend };
+    g_autoptr(GBytes) response = restic_http_send(server->http, &http, &request->status, error);
+
+    if (response == nullptr) {
+        *is_transient = (*error)->code == Q_ERROR_UNREACHABLE || (*error)->code == Q_ERROR_TIMEOUT;
+        return nullptr;
+    }
+    if (!restic_response_check(request->status, response, is_file, is_transient, error)) {
+        return nullptr;
+    }
+    if (request->listing != nullptr && !read_listing(server, request, response, error)) {
+        *is_transient = true; /* it may have been cut short */
+        return nullptr;
+    }
+    return g_steal_pointer(&response);
+}
+
+/* Returns: false if retrying has become pointless. After a stop request, the cleanup gets a single
+ * attempt for each of its requests. */
+static bool
+back_off(Server *server, int64_t pause_ms)
+{
+    QWait wait = q_wait_begin(pause_ms, STOP_POLL_MS);
+
+    while (q_stop_count() == server->stop_count && server->state != RESTIC_SERVER_FAILING) {
+        restic_backend_tick(&server->backend);
+        if (!q_wait_pause(&wait, nullptr)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Every request may be repeated: each names one file, and a name has only one content. */
+static GBytes *
+send_retrying(Server *server, Request *request, GError **error)
+{
+    bool is_patient = server->backend.is_patient || server->backend.ticks != nullptr;
+    int64_t failing_since_ms = 0;
+
+    for (int attempts = 1;; attempts++) {
+        g_autoptr(GError) cause = nullptr;
+        bool is_transient = false;
+        int64_t sent_ms = q_clock_mono_ms();
+        GBytes *response = send_once(server, request, &is_transient, &cause);
+        int64_t now_ms = q_clock_mono_ms();
+
+        if (!is_transient) {
+            server->state = RESTIC_SERVER_WORKING;
+            if (response == nullptr) {
+                q_propagate_error(error, &cause);
+            }
+            return response;
+        }
+        if (attempts == 1) { /* a stall counts, but not the time in which an upload proceeded */
+            failing_since_ms = cause->code == Q_ERROR_TIMEOUT
+                                   ? MAX(sent_ms, now_ms - restic_http_stall_ms(request->body))
+                                   : now_ms;
+        }
+        int64_t left_ms =
+            failing_since_ms + restic_retry_limit_ms(server->state, is_patient) - now_ms;
+        int64_t pause_ms = restic_retry_pause_ms(attempts, g_random_double());
+        if (left_ms <= 0 || !back_off(server, MIN(pause_ms, left_ms))) {
+            g_autofree char *count = g_strdup_printf("; %d attempts have failed", attempts);
+
+            server->state = RESTIC_SERVER_FAILING;
+            q_set_error(error, (QError)cause->code, "%s%s", cause->message,
+                        attempts > 1 ? count : "");
+            return nullptr;
+        }
     }
 }
 
 static GBytes *
-send_once(Server *server, const Request *request, GError **error)
+send_request(Server *server, Request *request, GError **error)
 {
-    g_autofree char *url = g_strconcat(server->scheme, "://", server->host, request->path,
-                                       *request->query != '\0' ? "?" : "", request->query, NULL);
-    g_auto(GStrv) headers = headers_of(server, request);
-    ResticHttpRequest http = { .method = request->method,
-                               .url = url,
-                               .headers = headers,
-                               .user = server->is_s3 ? NULL : server->user,
-                               .password = server->secret,
-                               .body = request->body,
-                               .watcher = &server->backend };
-    long status = 0;
-    g_autoptr(GBytes) response = restic_http_send(server->http, &http, &status, error);
+    int stop_count = q_stop_count();
+    g_autoptr(GError) cause = nullptr;
+    GBytes *response = send_retrying(server, request, &cause);
 
-    if (response == NULL || !check_status(status, error)) {
-        q_prefix_error(error, "%s %s://%s%s: ", request->method, server->scheme, server->host,
-                       request->path);
-        return NULL;
+    if (response == nullptr && q_stop_count() != stop_count) {
+        if (gettid() == getpid()) { /* other threads leave the signal to this one */
+            q_stop_take();
+        }
+        q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
+    } else if (response == nullptr) {
+        q_wrap_error(error, cause, (QError)cause->code, "%s %s://%s%s: %s", request->method,
+                     server->scheme, server->host, request->path, cause->message);
     }
-    return g_steal_pointer(&response);
+    return response;
 }
+
+/* ------------------------------------------------------------------ files */
 
 /* Returns: (transfer full) */
 static char *
@@ -125,31 +199,55 @@ http_load(ResticBackend *backend, ResticFile file, GError **error)
 {
     g_autofree char *path = path_of((Server *)backend, file);
 
-    return send_once((Server *)backend, &(Request){ "GET", path, "" }, error);
+    return send_request((Server *)backend,
+                        &(Request){ "GET", path, "", .max_bytes = RESTIC_LOAD_MAX_BYTES }, error);
 }
 
-/* A long backup survives a restart of the server. An append-only server refuses a second upload, so
- * after a lost response the file is compared instead. */
+static GBytes *
+http_load_range(ResticBackend *backend, ResticFile file, uint64_t offset, size_t length,
+                GError **error)
+{
+    g_autofree char *path = path_of((Server *)backend, file);
+    g_autofree char *range =
+        g_strdup_printf("bytes=%" PRIu64 "-%" PRIu64, offset, offset + length - 1);
+    Request request = { "GET", path, "", .range = range, .max_bytes = RESPONSE_MAX_BYTES };
+    g_autoptr(GBytes) response = send_request((Server *)backend, &request, error);
+
+    if (response == nullptr) {
+        return nullptr;
+    }
+    uint64_t start = request.status == 206 ? 0 : offset; /* a server may send the whole file */
+    if (start + length > g_bytes_get_size(response)) {
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is too short", path);
+        return nullptr;
+    }
+    return g_bytes_new_from_bytes(response, start, length);
+}
+
+/* A REST server may refuse to overwrite a file. An attempt whose response was lost, also one that
+ * libcurl has repeated by itself, has stored it if it compares equal. */
 static bool
 http_save(ResticBackend *backend, ResticFile file, GBytes *content, GError **error)
 {
     Server *server = (Server *)backend;
     g_autofree char *path = path_of(server, file);
-    Request request = { server->is_s3 ? "PUT" : "POST", path, "", content };
-    g_autoptr(GError) cause = NULL;
-    g_autoptr(GBytes) response = send_once(server, &request, &cause);
-    QWait wait = q_wait_begin(RETRY_MS, RETRY_PAUSE_MS);
+    Request upload = { server->is_s3 ? "PUT" : "POST", path, "", content };
+    g_autoptr(GError) cause = nullptr;
+    g_autoptr(GBytes) response = send_request(server, &upload, &cause);
 
-    while (response == NULL && cause->code == Q_ERROR_UNREACHABLE && q_wait_pause(&wait, NULL)) {
-        g_autoptr(GBytes) stored = http_load(backend, file, NULL);
-
-        if (stored != NULL && g_bytes_equal(stored, content)) {
-            return true;
-        }
-        g_clear_error(&cause);
-        response = send_once(server, &request, &cause);
+    if (response != nullptr || upload.status != 403) {
+        return response != nullptr || q_propagate_error(error, &cause);
     }
-    return response != NULL || q_propagate_error(error, &cause);
+    g_autoptr(GBytes) stored = send_request(
+        server, &(Request){ "GET", path, "", .max_bytes = RESPONSE_MAX_BYTES }, nullptr);
+    if (stored == nullptr) {
+        return q_propagate_error(error, &cause);
+    }
+    return g_bytes_equal(stored, content)
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "the server has an incomplete or different '%s', and refuses to replace "
+                          "it (HTTP 403)",
+                          path);
 }
 
 static bool
@@ -158,7 +256,7 @@ http_remove(ResticBackend *backend, ResticFile file, GError **error)
     g_autofree char *path = path_of((Server *)backend, file);
     g_autoptr(GError) cause = NULL;
     g_autoptr(GBytes) response =
-        send_once((Server *)backend, &(Request){ "DELETE", path, "" }, &cause);
+        send_request((Server *)backend, &(Request){ "DELETE", path, "" }, &cause);
 
     return response != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
 }
@@ -167,42 +265,41 @@ static bool
 http_make(ResticBackend *backend, const char *repository, GError **error)
 {
     Server *server = (Server *)backend;
-    g_autofree char *path = g_strconcat("/", server->prefix, repository, "/", NULL);
-    g_autoptr(GBytes) empty = g_bytes_new("", 0);
-    g_autoptr(GBytes) response =
-        server->is_s3 ? NULL
-                      : send_once(server, &(Request){ "POST", path, "create=true", empty }, error);
 
-    return server->is_s3 || response != NULL;
+    if (server->is_s3) {
+        return true;
+    }
+    g_autofree char *path = g_strconcat("/", server->prefix, repository, "/", nullptr);
+    g_autoptr(GBytes) empty = g_bytes_new("", 0);
+    g_autoptr(GError) cause = nullptr;
+    g_autoptr(GBytes) response =
+        send_request(server, &(Request){ "POST", path, "create=true", empty }, &cause);
+    bool is_deep = strchr(server->prefix, '/') != strrchr(server->prefix, '/');
+
+    if (response == nullptr && cause->code == Q_ERROR_NOT_FOUND && is_deep) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "%s: rest-server allows two levels in a path, and the repositories need "
+                           "one of them: use rest:%s://%s/%.*s",
+                           cause->message, server->scheme, server->host,
+                           (int)strcspn(server->prefix, "/"), server->prefix);
+    }
+    return response != nullptr || q_propagate_error(error, &cause);
 }
 
-/* Version 1 of the protocol lists names, and version 2 objects. */
 static bool
-list_rest(Server *server, ResticFile type, GPtrArray *names, GError **error)
+list_rest(Server *server, ResticFile type, GArray *listing, GError **error)
 {
     g_autofree char *path = path_of(server, type);
-    g_autoptr(GBytes) response = send_once(server, &(Request){ "GET", path, "" }, error);
+    g_autoptr(GError) cause = nullptr;
+    g_autoptr(GBytes) response =
+        send_request(server, &(Request){ "GET", path, "", .listing = listing }, &cause);
 
-    if (response == NULL) {
-        return false;
-    }
-    size_t length = g_bytes_get_size(response);
-    g_autoptr(JsonNode) list =
-        length > 0 ? q_json_parse(g_bytes_get_data(response, NULL), (gssize)length, NULL) : NULL;
-    JsonArray *rows = q_json_rows(list);
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *row = json_array_get_element(rows, i);
-
-        g_ptr_array_add(names, g_strdup(JSON_NODE_HOLDS_OBJECT(row)
-                                            ? q_json_string(json_node_get_object(row), "name", "")
-                                            : q_json_string_at(rows, i)));
-    }
-    return rows != NULL || (list != NULL && JSON_NODE_HOLDS_NULL(list))
-           || q_set_error(error, Q_ERROR_IO, "the server's response is not a list of files");
+    return response != nullptr || cause->code == Q_ERROR_NOT_FOUND
+           || q_propagate_error(error, &cause);
 }
 
 static bool
-list_s3(Server *server, ResticFile type, GPtrArray *names, GError **error)
+list_s3(Server *server, ResticFile type, GArray *listing, GError **error)
 {
     g_autofree char *directory =
         g_strconcat(server->prefix, type.repository, "/", type.type, "/", NULL);
@@ -214,36 +311,49 @@ list_s3(Server *server, ResticFile type, GPtrArray *names, GError **error)
             token != NULL
                 ? g_strdup_printf("continuation-token=%s&list-type=2&prefix=%s", token, prefix)
                 : g_strdup_printf("list-type=2&prefix=%s", prefix);
-        g_autoptr(GBytes) xml =
-            send_once(server, &(Request){ "GET", server->bucket, query }, error);
+        Request request = { "GET", *server->bucket != '\0' ? server->bucket : "/", query,
+                            .listing = listing };
+        g_autoptr(GError) cause = nullptr;
+        g_autoptr(GBytes) xml = send_request(server, &request, &cause);
 
-        g_clear_pointer(&next, g_free);
-        if (xml == NULL
-            || !s3_parse_listing(g_bytes_get_data(xml, NULL), g_bytes_get_size(xml), names, &next,
-                                 error)) {
-            return false;
+        if (xml == nullptr) { /* a missing bucket is not an empty directory */
+            return q_wrap_error(error, cause,
+                                cause->code == Q_ERROR_NOT_FOUND ? Q_ERROR_IO : (QError)cause->code,
+                                "%s", cause->message);
         }
-        if (next == NULL) {
+        g_free(next);
+        if ((next = request.next_page) == nullptr) {
             return true;
         }
     }
     return q_set_error(error, Q_ERROR_IO, "the server's list of objects does not end");
 }
 
+static bool
+http_list_sizes(ResticBackend *backend, ResticFile type, GArray *listing, GError **error)
+{
+    Server *server = (Server *)backend;
+
+    return (server->is_s3 ? list_s3 : list_rest)(server, type, listing, error);
+}
+
 static GPtrArray *
 http_list(ResticBackend *backend, ResticFile type, GError **error)
 {
-    Server *server = (Server *)backend;
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GError) cause = NULL;
+    g_autoptr(GArray) listing = restic_listing_new();
 
-    if (!(server->is_s3 ? list_s3 : list_rest)(server, type, names, &cause)
-        && cause->code != Q_ERROR_NOT_FOUND) {
-        q_propagate_error(error, &cause);
-        return NULL;
+    if (!http_list_sizes(backend, type, listing, error)) {
+        return nullptr;
     }
-    return g_steal_pointer(&names);
+    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
+    for (guint i = 0; i < listing->len; i++) {
+        g_ptr_array_add(names,
+                        g_strdup(restic_id_text(&g_array_index(listing, ResticListed, i).id).text));
+    }
+    return names;
 }
+
+/* ------------------------------------------------------------------ opening */
 
 static void
 http_free(ResticBackend *backend)
@@ -263,7 +373,7 @@ http_free(ResticBackend *backend)
 
 /* storage/core/storage_key.c has checked @url. */
 static void
-read_address(Server *server, const char *url)
+read_address(Server *server, const char *url, bool is_virtual_host)
 {
     const char *address = strchr(url, ':') + 1, *slashes = strstr(address, "://");
     g_auto(GStrv) parts = g_strsplit(slashes != NULL ? slashes + strlen("://") : address, "/", -1);
@@ -271,8 +381,10 @@ read_address(Server *server, const char *url)
 
     server->is_s3 = g_str_has_prefix(url, "s3:");
     server->scheme = g_strdup(g_str_has_prefix(address, "http://") ? "http" : "https");
-    server->host = g_strdup(parts[0]);
-    server->bucket = server->is_s3 ? g_strconcat("/", parts[1], NULL) : g_strdup("");
+    server->host = server->is_s3 && is_virtual_host ? g_strconcat(parts[1], ".", parts[0], NULL)
+                                                    : g_strdup(parts[0]);
+    server->bucket =
+        server->is_s3 && !is_virtual_host ? g_strconcat("/", parts[1], NULL) : g_strdup("");
     for (guint i = server->is_s3 ? 2 : 1; i < g_strv_length(parts); i++) {
         g_string_append_printf(prefix, "%s%s", parts[i], *parts[i] != '\0' ? "/" : "");
     }
@@ -280,22 +392,24 @@ read_address(Server *server, const char *url)
 }
 
 ResticBackend *
-restic_backend_http(const char *url, const char *user, const char *secret, const char *region,
-                    GError **error)
+restic_backend_http(const ResticServerOptions *options, GError **error)
 {
     Server *server = g_new0(Server, 1);
 
     server->backend = (ResticBackend){ .make = http_make,
                                        .save = http_save,
                                        .load = http_load,
+                                       .load_range = http_load_range,
+                                       .list_sizes = http_list_sizes,
                                        .list = http_list,
                                        .remove = http_remove,
                                        .free = http_free };
-    read_address(server, url);
-    server->user = g_strdup(user);
-    server->secret = g_strdup(secret);
-    server->region = g_strdup(region);
-    if (server->is_s3 && (user == NULL || secret == NULL)) {
+    read_address(server, options->url, options->is_virtual_host);
+    server->stop_count = q_stop_count();
+    server->user = g_strdup(options->user);
+    server->secret = g_strdup(options->secret);
+    server->region = g_strdup(options->region);
+    if (server->is_s3 && (server->user == NULL || server->secret == NULL)) {
         q_set_error(error, Q_ERROR_INVALID,
                     "S3 needs the access key in the option username, and the secret key in "
                     "server-secret");

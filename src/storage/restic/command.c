@@ -24,7 +24,8 @@ restic_command_argv(const ResticStore *store, const char *const *words)
 
     g_strv_builder_add_many(argv, "restic", "--no-cache", NULL);
     if (g_str_has_prefix(store->location, "s3:")) {
-        g_strv_builder_add(argv, "--option=s3.bucket-lookup=path");
+        g_strv_builder_add(argv, store->is_virtual_host ? "--option=s3.bucket-lookup=dns"
+                                                        : "--option=s3.bucket-lookup=path");
     }
     g_strv_builder_addv(argv, (const char **)words);
     return g_strv_builder_end(argv);
@@ -94,6 +95,7 @@ through_rclone(char **env, const ResticStore *source, const char *repository)
         { "AWS_CA_BUNDLE", "" }, /* restic ignores it, and rclone 1.60 fails with it */
         { "RCLONE_S3_PROVIDER", "Other" },
         { "RCLONE_S3_ENDPOINT", endpoint },
+        { "RCLONE_S3_FORCE_PATH_STYLE", source->is_virtual_host ? "false" : "true" },
         { "RCLONE_S3_REGION", source->region },
         { "RCLONE_S3_ACCESS_KEY_ID", source->user },
         { "RCLONE_S3_SECRET_ACCESS_KEY", source->secret },
@@ -123,7 +125,8 @@ restic_command_copy_env(const ResticStore *source, const char *repository,
     }
     if (!is_s3(source) || !is_s3(target)
         || (strcmp(source->user, target->user) == 0 && strcmp(source->secret, target->secret) == 0
-            && strcmp(source->region, target->region) == 0)) {
+            && strcmp(source->region, target->region) == 0
+            && source->is_virtual_host == target->is_virtual_host)) {
         return g_steal_pointer(&env);
     }
     if (rclone == NULL) {

@@ -5,11 +5,13 @@
 #include <string.h>
 #include "sys/library.h"
 #include "sys/progress.h"
+#include "sys/stop.h"
 
 enum {
     CONNECT_MS = 10000,
     UPLOAD_STALL_MS = 90000, /* a server may sync or forward a whole pack before it responds */
     LARGE_BYTES = 1 << 20,
+    RECEIVE_BYTES = 256 << 10,
 };
 
 static struct {
@@ -30,7 +32,8 @@ struct ResticHttp {
 };
 
 typedef struct {
-    ResticBackend *watcher;
+    const ResticHttpRequest *request;
+    int stop_count;
     GByteArray *response;
     QProgress progress;
     char message[CURL_ERROR_SIZE];
@@ -89,7 +92,7 @@ receive(char *bytes, size_t size, size_t count, void *data)
     guint length = 0, total = 0;
 
     if (ckd_mul(&length, size, count) || ckd_add(&total, transfer->response->len, length)
-        || total > RESTIC_LOAD_MAX_BYTES) {
+        || total > transfer->request->response_max_bytes) {
         return 0;
     }
     g_byte_array_append(transfer->response, (uint8_t *)bytes, length);
@@ -102,9 +105,10 @@ watch(void *data, curl_off_t to_receive, curl_off_t received, curl_off_t to_send
     Transfer *transfer = data;
 
     if ((uint64_t)(received + sent) != transfer->progress.count) {
-        restic_backend_tick(transfer->watcher);
+        restic_backend_tick(transfer->request->watcher);
     }
-    return q_progress_is_stalled(&transfer->progress, (uint64_t)(received + sent));
+    return q_stop_count() != transfer->stop_count
+           || q_progress_is_stalled(&transfer->progress, (uint64_t)(received + sent));
 }
 
 static void
@@ -114,6 +118,7 @@ configure(CURL *handle, const ResticHttpRequest *request, Transfer *transfer)
     curl.set(handle, CURLOPT_PROTOCOLS_STR, "http,https");
     curl.set(handle, CURLOPT_CUSTOMREQUEST, request->method);
     curl.set(handle, CURLOPT_NOSIGNAL, 1L);
+    curl.set(handle, CURLOPT_BUFFERSIZE, (long)RECEIVE_BYTES);
     curl.set(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
     curl.set(handle, CURLOPT_ERRORBUFFER, transfer->message);
     curl.set(handle, CURLOPT_WRITEFUNCTION, receive);
@@ -143,29 +148,39 @@ check_result(CURLcode code, const Transfer *transfer, GError **error)
         return true;
     case CURLE_ABORTED_BY_CALLBACK:
     case CURLE_OPERATION_TIMEDOUT:
-        return q_set_error(error, Q_ERROR_TIMEOUT, "the server does not respond");
+        return q_stop_count() != transfer->stop_count
+                   ? q_set_error(error, Q_ERROR_BUSY, "interrupted by signal")
+                   : q_set_error(error, Q_ERROR_TIMEOUT, "the server does not respond");
     case CURLE_PEER_FAILED_VERIFICATION:
-    case CURLE_WRITE_ERROR:
+    case CURLE_SSL_CACERT_BADFILE:
         return q_set_error(error, Q_ERROR_IO, "%s", message);
+    case CURLE_WRITE_ERROR:
+        return q_set_error(error, Q_ERROR_IO, "the server's response is too large");
     default:
         return q_set_error(error, Q_ERROR_UNREACHABLE, "%s", message);
     }
 }
 
+int
+restic_http_stall_ms(GBytes *body)
+{
+    return body != NULL && g_bytes_get_size(body) > LARGE_BYTES ? UPLOAD_STALL_MS
+                                                                : RESTIC_RESPONSE_MS;
+}
+
 GBytes *
 restic_http_send(ResticHttp *http, const ResticHttpRequest *request, long *status, GError **error)
 {
-    bool is_large = request->body != NULL && g_bytes_get_size(request->body) > LARGE_BYTES;
     g_autoptr(GByteArray) response = g_byte_array_new();
-    Transfer transfer = { request->watcher, response,
-                          q_progress_start(is_large ? UPLOAD_STALL_MS : RESTIC_RESPONSE_MS) };
+    Transfer transfer = { request, q_stop_count(), response,
+                          q_progress_start(restic_http_stall_ms(request->body)) };
     CURL *handle = g_async_queue_try_pop(http->idle);
 
     if (handle == NULL && (handle = curl.init()) == NULL) {
         q_set_error(error, Q_ERROR_IO, "libcurl cannot make a request");
         return NULL;
     }
-    struct curl_slist *headers = curl.append(NULL, "Content-Type: application/octet-stream");
+    struct curl_slist *headers = NULL;
     for (char **line = request->headers; *line != NULL; line++) {
         headers = curl.append(headers, *line);
     }
@@ -175,7 +190,7 @@ restic_http_send(ResticHttp *http, const ResticHttpRequest *request, long *statu
     curl.get(handle, CURLINFO_RESPONSE_CODE, status);
     curl.reset(handle);
     curl.free_list(headers);
-    g_async_queue_push(http->idle, handle);
+    g_async_queue_push_front(http->idle, handle); /* its connection is the least likely to expire */
     return check_result(code, &transfer, error)
                ? g_byte_array_free_to_bytes(g_steal_pointer(&response))
                : NULL;

@@ -1,28 +1,54 @@
 #include "storage/restic/repository.h"
+#include <stdckdint.h>
 #include <string.h>
+#include "storage/restic/file_cache.h"
 #include "sys/clock.h"
+#include "sys/stop.h"
 
-enum { KEYS_MAX = 20, LIST_TRIES = 3 };
+enum { KEYS_MAX = 20, LIST_TRIES = 3, FETCH_THREADS = 16 };
+
+GArray *
+restic_repository_list_sizes(const ResticRepository *repository, const char *type, GError **error)
+{
+    ResticBackend *backend = repository->store->backend;
+    g_autoptr(GArray) listing = restic_listing_new();
+
+    if (!backend->list_sizes(backend, (ResticFile){ repository->name, type }, listing, error)) {
+        return nullptr;
+    }
+    restic_listing_sort(listing);
+    return g_steal_pointer(&listing);
+}
 
 GArray *
 restic_repository_list(const ResticRepository *repository, const char *type, GError **error)
 {
-    ResticBackend *backend = repository->store->backend;
-    g_autoptr(GPtrArray) names =
-        backend->list(backend, (ResticFile){ repository->name, type }, error);
+    g_autoptr(GArray) listing = restic_repository_list_sizes(repository, type, error);
 
-    if (names == NULL) {
-        return NULL;
+    if (listing == nullptr) {
+        return nullptr;
     }
     GArray *ids = g_array_new(FALSE, FALSE, sizeof(ResticId));
-    for (guint i = 0; i < names->len; i++) {
-        ResticId id;
-
-        if (strlen(names->pdata[i]) == RESTIC_ID_DIGITS && restic_id_parse(names->pdata[i], &id)) {
-            g_array_append_val(ids, id);
-        }
+    for (guint i = 0; i < listing->len; i++) {
+        g_array_append_val(ids, g_array_index(listing, ResticListed, i).id);
     }
     return ids;
+}
+
+GBytes *
+restic_repository_load_range(const ResticRepository *repository, const ResticId *pack,
+                             uint64_t offset, size_t length, GError **error)
+{
+    ResticBackend *backend = repository->store->backend;
+    ResticIdText name = restic_id_text(pack);
+    int64_t end;
+
+    if (length == 0 || length > RESTIC_LOAD_MAX_BYTES || ckd_add(&end, offset, length)) {
+        q_set_error(error, Q_ERROR_INVALID, "the index has an invalid range in pack %s", name.text);
+        return nullptr;
+    }
+    return backend->load_range(backend, (ResticFile){ repository->name, "data", name.text }, offset,
+                               length, error);
 }
 
 static GBytes *
@@ -53,9 +79,9 @@ restic_repository_load(const ResticRepository *repository, const char *type, con
     return file != NULL ? restic_file_parse(&repository->key, file, error) : NULL;
 }
 
-static bool
-save_file(const ResticRepository *repository, const char *type, GBytes *file, ResticId *id,
-          GError **error)
+bool
+restic_repository_save_file(const ResticRepository *repository, const char *type, GBytes *file,
+                            ResticId *id, GError **error)
 {
     ResticBackend *backend = repository->store->backend;
     ResticId hash = restic_id_of_bytes(file);
@@ -78,7 +104,7 @@ restic_repository_save(const ResticRepository *repository, const char *type, con
 {
     g_autoptr(GBytes) file = restic_file_new(&repository->key, restic_nonce(), json);
 
-    return save_file(repository, type, file, id, error);
+    return restic_repository_save_file(repository, type, file, id, error);
 }
 
 bool
@@ -88,7 +114,7 @@ restic_repository_save_pack(const ResticRepository *repository, ResticPack *pack
     g_autoptr(GBytes) file = restic_pack_finish(pack, &repository->key, restic_nonce());
 
     *size_bytes = g_bytes_get_size(file);
-    return save_file(repository, "data", file, id, error);
+    return restic_repository_save_file(repository, "data", file, id, error);
 }
 
 bool
@@ -113,6 +139,98 @@ restic_repository_remove(const ResticRepository *repository, const char *type, c
                                      (ResticFile){ repository->name, type, name.text }, error);
 }
 
+/* ------------------------------------------------------------------ all files of a type */
+
+typedef struct {
+    const ResticRepository *repository;
+    const char *type;
+    GArray *files; /* ResticLoaded */
+    atomic_uint next;
+    GError *_Atomic error; /* the first one that says nothing about its file */
+} Fetch;
+
+static gpointer
+fetch_files(gpointer data)
+{
+    Fetch *fetch = data;
+
+    for (guint i; fetch->error == nullptr && (i = fetch->next++) < fetch->files->len;) {
+        ResticLoaded *file = &g_array_index(fetch->files, ResticLoaded, i);
+        GError *none = nullptr;
+
+        if (file->content != nullptr) {
+            continue;
+        }
+        file->content = load_file(fetch->repository, fetch->type, &file->id, &file->error);
+        if (file->content == nullptr && !restic_repository_is_lost(file->error)) {
+            atomic_compare_exchange_strong(&fetch->error, &none, file->error);
+        }
+    }
+    return nullptr;
+}
+
+static bool
+fetch_missing(Fetch *fetch, guint count, GError **error)
+{
+    GThread *threads[FETCH_THREADS];
+    guint started = 0;
+
+    /* A further connection costs round trips of its own, so it needs several files. */
+    while (started + 1 < MIN(count / 2, FETCH_THREADS)) {
+        threads[started++] = g_thread_new("restic-fetch", fetch_files, fetch);
+    }
+    fetch_files(fetch);
+    while (started > 0) {
+        g_thread_join(threads[--started]);
+    }
+    const GError *cause = fetch->error;
+    if (cause != nullptr && cause->code == Q_ERROR_BUSY) {
+        q_stop_take(); /* another thread may have seen the signal */
+    }
+    return cause == nullptr
+           || q_wrap_error(error, cause, (QError)cause->code, "%s", cause->message);
+}
+
+static void
+loaded_clear(gpointer data)
+{
+    ResticLoaded *file = data;
+
+    g_clear_pointer(&file->content, g_bytes_unref);
+    g_clear_error(&file->error);
+}
+
+GArray *
+restic_repository_load_all(const ResticRepository *repository, const char *type, GError **error)
+{
+    const ResticStore *store = repository->store;
+    g_autoptr(GArray) listing = restic_repository_list_sizes(repository, type, error);
+
+    if (listing == nullptr) {
+        return nullptr;
+    }
+    g_autofree char *key = g_strjoin("/", store->location, repository->name, type, nullptr);
+    g_autoptr(ResticFileCache) cache =
+        restic_file_cache_open(store->file_cache, key, listing, RESTIC_FILE_CACHE_BYTES);
+    g_autoptr(GArray) files = g_array_sized_new(FALSE, FALSE, sizeof(ResticLoaded), listing->len);
+    guint missing = 0;
+
+    g_array_set_clear_func(files, loaded_clear);
+    for (guint i = 0; i < listing->len; i++) {
+        ResticLoaded file = { g_array_index(listing, ResticListed, i).id,
+                              restic_file_cache_get(cache, i) };
+
+        missing += file.content == nullptr;
+        g_array_append_val(files, file);
+    }
+    bool ok = fetch_missing(&(Fetch){ repository, type, files }, missing, error);
+    for (guint i = 0; i < files->len; i++) {
+        restic_file_cache_put(cache, i, g_array_index(files, ResticLoaded, i).content);
+    }
+    restic_file_cache_save(cache);
+    return ok ? g_steal_pointer(&files) : nullptr;
+}
+
 /* ------------------------------------------------------------------ snapshots */
 
 static gint
@@ -128,27 +246,27 @@ oldest_first(gconstpointer a, gconstpointer b)
 static GPtrArray *
 load_snapshots(const ResticRepository *repository, bool *has_changed, GError **error)
 {
-    g_autoptr(GArray) ids = restic_repository_list(repository, "snapshots", error);
-    g_autoptr(GPtrArray) snapshots =
-        g_ptr_array_new_with_free_func((GDestroyNotify)restic_snapshot_free);
+    g_autoptr(GArray) files = restic_repository_load_all(repository, "snapshots", error);
 
-    for (guint i = 0; ids != NULL && i < ids->len; i++) {
-        const ResticId *id = &g_array_index(ids, ResticId, i);
-        g_autoptr(GError) cause = NULL;
-        g_autoptr(JsonObject) json = restic_repository_load(repository, "snapshots", id, &cause);
-        ResticSnapshot *snapshot = json != NULL ? restic_snapshot_parse(id, json, &cause) : NULL;
+    if (files == nullptr) {
+        return nullptr;
+    }
+    GPtrArray *snapshots = g_ptr_array_new_with_free_func((GDestroyNotify)restic_snapshot_free);
+    for (guint i = 0; i < files->len; i++) {
+        const ResticLoaded *file = &g_array_index(files, ResticLoaded, i);
+        g_autoptr(JsonObject) json =
+            file->content != nullptr ? restic_file_parse(&repository->key, file->content, nullptr)
+                                     : nullptr;
+        ResticSnapshot *snapshot =
+            json != nullptr ? restic_snapshot_parse(&file->id, json, nullptr) : nullptr;
 
-        if (snapshot != NULL) {
+        if (snapshot != nullptr) {
             g_ptr_array_add(snapshots, snapshot);
-        } else if (cause->code == Q_ERROR_NOT_FOUND) {
-            *has_changed = true;
-        } else if (cause->code != Q_ERROR_INVALID) {
-            q_propagate_error(error, &cause);
-            return NULL;
         }
+        *has_changed |= g_error_matches(file->error, Q_ERROR, Q_ERROR_NOT_FOUND);
     }
     g_ptr_array_sort(snapshots, oldest_first);
-    return ids != NULL ? g_steal_pointer(&snapshots) : NULL;
+    return snapshots;
 }
 
 GPtrArray *
@@ -276,7 +394,7 @@ ensure_key(ResticRepository *repository, const ResticKdf *kdf, GError **error)
     restic_random(&repository->key, sizeof repository->key);
     g_autoptr(GBytes) file =
         restic_key_file_new(kdf, &user, &repository->key, restic_nonce(), q_clock_wall_s());
-    return save_file(repository, "keys", file, NULL, error);
+    return restic_repository_save_file(repository, "keys", file, NULL, error);
 }
 
 ResticRepository *

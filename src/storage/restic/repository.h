@@ -30,9 +30,36 @@ bool restic_repository_is_lost(const GError *error);
 GArray *restic_repository_list(const ResticRepository *repository, const char *type,
                                GError **error); /* (transfer full) (element-type ResticId) */
 
+/** restic_repository_list_sizes: (transfer full) (element-type ResticListed): sorted by ID, and
+ * never from a cache */
+GArray *restic_repository_list_sizes(const ResticRepository *repository, const char *type,
+                                     GError **error);
+
+/** restic_repository_load_range: (transfer full): exactly @length bytes of a pack.
+ *  Errors: Q_ERROR_NOT_FOUND; Q_ERROR_INVALID: it is too short, or no pack has such a range. Other
+ *  codes prove nothing about the pack. */
+GBytes *restic_repository_load_range(const ResticRepository *repository, const ResticId *pack,
+                                     uint64_t offset, size_t length, GError **error);
+
+typedef struct {
+    ResticId id;
+    GBytes *content; /* (nullable): sealed, and with the hash @id */
+    GError *error;   /* without content: Q_ERROR_NOT_FOUND, or Q_ERROR_INVALID if it is damaged */
+} ResticLoaded;
+
+/** restic_repository_load_all: (transfer full) (element-type ResticLoaded): each file that the
+ *  storage lists now, sorted by ID. What the node's cache lacks is fetched in parallel.
+ *  @type: "index" or "snapshots" */
+GArray *restic_repository_load_all(const ResticRepository *repository, const char *type,
+                                   GError **error);
+
 /** restic_repository_load: (transfer full). Errors: Q_ERROR_NOT_FOUND; Q_ERROR_INVALID: damaged */
 JsonObject *restic_repository_load(const ResticRepository *repository, const char *type,
                                    const ResticId *id, GError **error);
+
+/** restic_repository_save_file: @file: sealed. @id: (out) (optional) */
+bool restic_repository_save_file(const ResticRepository *repository, const char *type, GBytes *file,
+                                 ResticId *id, GError **error) Q_MUST_CHECK;
 
 /** restic_repository_save: @id: (out) (optional) */
 bool restic_repository_save(const ResticRepository *repository, const char *type, const char *json,

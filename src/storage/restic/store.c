@@ -5,6 +5,7 @@
 #include "storage/core/secret.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "task/task.h"
 
 enum { SECRET_MAX_BYTES = 4096 };
 
@@ -42,9 +43,11 @@ restic_store_open(const QSection *section, GHashTable *secrets, GError **error)
     store->location = g_strdup(q_section_get(section, "repository", ""));
     store->user = g_strdup(q_section_get(section, "username", NULL));
     store->region = g_strdup(q_section_get(section, "region", "us-east-1"));
+    store->is_virtual_host = strcmp(q_section_get(section, "bucket-lookup", "path"), "dns") == 0;
     store->append_only = q_section_get_bool(section, "append-only", false);
     store->read_only = q_section_get_bool(section, "read-only", false);
     store->key_cache = g_strdup(Q_RUN_DIR "/restic-keys");
+    store->file_cache = g_strdup(Q_STATE_DIR "/restic-files");
     store->watched_locks = g_strdup(Q_RUN_DIR "/restic-locks");
     store->started_pids = g_strdup(Q_STATE_DIR "/restic-pids");
     if (!read_secret(section, secrets, "password", &store->password, error)
@@ -52,11 +55,15 @@ restic_store_open(const QSection *section, GHashTable *secrets, GError **error)
             && !read_secret(section, secrets, "server-secret", &store->secret, error))) {
         return NULL;
     }
-    store->backend = store->location[0] == '/'
-                         ? restic_backend_dir(store->location)
-                         : restic_backend_http(store->location, store->user, store->secret,
-                                               store->region, error);
-    return store->backend != NULL ? g_steal_pointer(&store) : NULL;
+    ResticServerOptions server = { store->location, store->user, store->secret, store->region,
+                                   store->is_virtual_host };
+    store->backend = store->location[0] == '/' ? restic_backend_dir(store->location)
+                                               : restic_backend_http(&server, error);
+    if (store->backend == NULL) {
+        return NULL;
+    }
+    store->backend->is_patient = task_own_upid() != NULL;
+    return g_steal_pointer(&store);
 }
 
 void
@@ -75,6 +82,7 @@ restic_store_free(ResticStore *store)
     g_free(store->secret);
     g_free(store->region);
     g_free(store->key_cache);
+    g_free(store->file_cache);
     g_free(store->watched_locks);
     g_free(store->started_pids);
     g_free(store);

@@ -10,10 +10,12 @@ typedef struct {
     char *password;      /* (nullable) */
     char *user, *secret; /* (nullable): for the server */
     char *region;
+    bool is_virtual_host; /* S3: the bucket is a part of the host name */
     bool append_only, read_only;
     ResticBackend *backend;
 
     char *key_cache;     /* (nullable): a directory for derived keys, which only root can read */
+    char *file_cache;    /* (nullable): the directory of file_cache.h */
     char *watched_locks; /* a directory that tells when this node first saw an old lock */
     char *started_pids;  /* a directory with the PIDs of its unfinished prunes and checks */
     bool has_user_key;

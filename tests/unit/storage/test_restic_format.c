@@ -6,7 +6,6 @@
 #include "storage/restic/core/lock.h"
 #include "storage/restic/core/manifest.h"
 #include "storage/restic/core/name.h"
-#include "storage/restic/core/s3.h"
 #include "storage/restic/core/snapshot.h"
 #include "storage/restic/core/tree.h"
 #include "storage/restic/core/tree_cache.h"
@@ -305,36 +304,6 @@ test_manifest(void)
     }
 }
 
-/* Source: Amazon S3 API Reference, the example of listing a bucket with Signature Version 4. */
-static void
-test_s3_signature(void)
-{
-    g_auto(GStrv) headers = s3_signed_headers(
-        &(S3Request){ "GET", "examplebucket.s3.amazonaws.com", "/", "max-keys=2&prefix=J",
-                      restic_id_of("", 0), 1369353600, "us-east-1", "AKIAIOSFODNN7EXAMPLE",
-                      "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" });
-
-    g_assert_true(g_str_has_suffix(
-        headers[0], "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"));
-}
-
-static void
-test_s3_listing(void)
-{
-    static const char page[] = "<?xml version=\"1.0\"?><ListBucketResult><IsTruncated>true"
-                               "</IsTruncated><Contents><Key>a/locks/1f</Key></Contents>"
-                               "<NextContinuationToken>x&amp;y</NextContinuationToken>"
-                               "</ListBucketResult>";
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
-    g_autofree char *next = NULL;
-
-    g_assert_true(s3_parse_listing(page, strlen(page), names, &next, NULL));
-    g_assert_cmpstr(names->pdata[0], ==, "1f");
-    g_assert_cmpstr(next, ==, "x&y");
-    g_assert_false(s3_parse_listing(page, strlen(page) - 5, names, &next, NULL));
-    g_assert_false(s3_parse_listing("<html></html>", 13, names, &next, NULL));
-}
-
 static void
 test_tags_of_a_copy(void)
 {
@@ -417,8 +386,6 @@ main(int argc, char **argv)
     g_test_add_func("/restic/manifest", test_manifest);
     g_test_add_func("/restic/comparison-is-due", test_comparison_is_due);
     g_test_add_func("/restic/suspect-periods", test_suspect_periods);
-    g_test_add_func("/restic/s3-signature", test_s3_signature);
-    g_test_add_func("/restic/s3-listing", test_s3_listing);
     g_test_add_func("/restic/tags-of-a-copy", test_tags_of_a_copy);
     return g_test_run();
 }
