@@ -2,6 +2,9 @@
 # that of the whole host without the VM's QEMU.
 # shellcheck shell=bash disable=SC2016,SC2154 # the host's shell expands these; backup.sh sets $dir and $QUORATE_BUILD
 
+# shellcheck source=bench/backup-history.sh
+. "$(dirname "${BASH_SOURCE[0]}")/backup-history.sh"
+
 repositories=/mnt/shared/bench
 peers="export RESTIC_PASSWORD=bench RESTIC_CACHE_DIR=$dir/cache BORG_PASSPHRASE=bench BORG_BASE_DIR=$dir/borg; cd $repositories"
 
@@ -136,5 +139,5 @@ restic_rows() {
         n sh -c 'tar -c /usr 2> /dev/null | head -c 1G | dd of="$0" bs=1M conv=notrunc,fsync status=none' "$disk" &&
         n qm start 200 > /dev/null
     lab_result $? "a VM has 1 GiB of this machine's programs, and $(restic version | cut -d ' ' -f 1,2) and $(borg -V) have repositories" || exit
-    for rows in ${ROWS:-backups restores handover fixed_cost}; do "rows_$rows"; done
+    for rows in ${ROWS:-backups restores history handover fixed_cost}; do "rows_$rows"; done
 }

@@ -69,7 +69,7 @@ more_lab_tests = [
   'verdict',
   'restic-sync', 'second-site', 'backup-two-clusters',
   'live-restore',
-  'confinement', 'restic', 'restic-servers',
+  'confinement', 'restic', 'restic-servers', 'restic-radosgw',
   'backup-jobs', 'backup-lost-node', 'data-rights', 'storage-servers', 'renumbered-lun-ha', 'renumbered-lun-failover', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'ha-replica-limits', 'witness-distant', 'rooms',

@@ -31,6 +31,10 @@ check_options(const QSection *section, bool is_new, GHashTable *keys, char **rem
     if (q_section_get(section, "region", NULL) != NULL && !g_str_has_prefix(location, "s3:")) {
         return api_blame(error, "region", "only S3 has regions");
     }
+    if (q_section_get(section, "bucket-lookup", NULL) != NULL
+        && !g_str_has_prefix(location, "s3:")) {
+        return api_blame(error, "bucket-lookup", "only S3 has buckets");
+    }
     storage_prune_parse(q_section_get(section, "prune-backups", "keep-all=1"), &keep, NULL);
     if (memcmp(&keep, &(StoragePrune){ 0 }, sizeof keep) != 0
         && (q_section_get_bool(section, "append-only", false)

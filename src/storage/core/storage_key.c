@@ -19,6 +19,7 @@ const StorageKey storage_keys[] = {
     { "authsupported",             STORAGE_STRING, .doc = "Deprecated; Ceph ignores it." },
     { "base",                      STORAGE_STRING, .doc = "iSCSI volume of the volume group. A group that does not exist is created on it." },
     { "blocksize",                 STORAGE_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
+    { "bucket-lookup",             STORAGE_STRING, .words = "path dns", .standard = "path", .since = 6, .doc = "How requests name the S3 bucket: HOST/BUCKET (path), or the virtual host BUCKET.HOST (dns)." },
     { "bwlimit",                   STORAGE_STRING, .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
     { "comment",                   STORAGE_STRING, .common = true, .doc = "Free-form description." },
     { "comstar_hg",                STORAGE_STRING, .doc = "Host group of COMSTAR." },

@@ -200,8 +200,8 @@ const StorageType storage_types[] = {
     {
         .type = "restic", .always_shared = true,
         .required = "repository",
-        .optional = "append-only bwlimit max-protected-backups password password-saved prune-backups "
-                    "read-only region server-secret username",
+        .optional = "append-only bucket-lookup bwlimit max-protected-backups password password-saved "
+                    "prune-backups read-only region server-secret username",
         .contents = "backup",
         .standard = "backup", .formats = "",
         .secret = { "password", "priv/storage", ".pw", "", "\n" },

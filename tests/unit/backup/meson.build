@@ -9,3 +9,4 @@ test('backup-restic-writer', executable('test-backup-restic-writer', 'test_resti
 
 # For bench/backup.sh, which builds it.
 executable('restic-scale', 'restic_scale.c', kwargs: test_build, dependencies: backup_dep, build_by_default: false)
+executable('restic-history', 'restic_history.c', kwargs: test_build, dependencies: storage_dep, build_by_default: false)

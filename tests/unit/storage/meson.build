@@ -2,7 +2,7 @@ foreach name : ['ability', 'block_name', 'btrfs_send_parser', 'chain', 'change_s
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
-foreach name : ['btrfs', 'deletion_gate', 'dir', 'identity', 'image', 'open', 'state', 'transfer', 'upload', 'volume', 'zero']
+foreach name : ['btrfs', 'deletion_gate', 'dir', 'identity', 'image', 'open', 'restic_servers', 'state', 'transfer', 'upload', 'volume', 'zero']
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

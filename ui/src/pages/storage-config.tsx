@@ -38,6 +38,16 @@ const offered = (type?: string): Field[] => [
     },
     { name: 'region', label: t('S3 region'), placeholder: 'us-east-1' },
     {
+        name: 'bucket-lookup',
+        label: t('S3 addressing'),
+        kind: 'select',
+        options: [
+            { value: 'path', text: 'HOST/BUCKET' },
+            { value: 'dns', text: 'BUCKET.HOST' },
+        ],
+        placeholder: 'HOST/BUCKET',
+    },
+    {
         name: 'password',
         label: type === 'iscsi' ? t('CHAP secret') : type === 'restic' ? t('Encryption password') : t('Password'),
         kind: 'password',

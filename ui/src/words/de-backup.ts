@@ -88,6 +88,7 @@ export const deBackup: Record<string, string> = {
     'Secret of the user': 'Geheimnis des Benutzers',
     'For S3, the user is the access key, and this is the secret key.':
         'Bei S3 ist der Benutzer der Zugriffsschlüssel und dies der geheime Schlüssel.',
+    'S3 addressing': 'S3-Adressierung',
     'S3 region': 'S3-Region',
     'Encryption password': 'Passwort der Verschlüsselung',
     'Password stored elsewhere': 'Passwort anderswo verwahrt',
