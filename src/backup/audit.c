@@ -4,6 +4,7 @@
 #include "backup/jobs.h"
 #include "backup/weakness.h"
 #include "cfs/client/queries.h"
+#include "storage/restic/backups.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -44,7 +45,10 @@ backups_on(const Audit *audit, const char *id)
 static bool
 is_usable(const StorageVolume *backup, const BackupAge *age)
 {
-    return backup->vmid == age->vmid && !backup_is_truncated(backup, age);
+    const ResticBackup *in_repository = restic_backup_of(backup);
+
+    return backup->vmid == age->vmid && !backup_is_truncated(backup, age)
+           && (in_repository == nullptr || !in_repository->verification.failed);
 }
 
 static int64_t
@@ -133,10 +137,30 @@ check_all(CfsClient *cfs)
     return set != NULL;
 }
 
+/* Returns: (transfer full): a text that changes with the damage recorded for any restic storage */
+static char *
+recorded_damage(const char *storage_cfg)
+{
+    g_autoptr(StorageConfig) config = storage_config_parse(storage_cfg);
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+    GString *all = g_string_new(nullptr);
+
+    for (guint i = 0; i < ids->len; i++) {
+        if (restic_is_storage(storage_config_find(config, ids->pdata[i], nullptr))) {
+            g_autoptr(JsonObject) state = restic_state_read(ids->pdata[i], nullptr);
+            g_autofree char *text = state != nullptr ? restic_state_damage_text(state) : nullptr;
+
+            g_string_append_printf(all, "%s;", text != nullptr ? text : "");
+        }
+    }
+    return g_string_free(all, FALSE);
+}
+
 static gpointer
 run_audit(gpointer program)
 {
     g_autoptr(CfsClient) cfs = NULL;
+    g_autofree char *checked_damage = nullptr;
     uint64_t checked_version = 0;
     int64_t due_ms = 0;
 
@@ -150,7 +174,14 @@ run_audit(gpointer program)
                                     : NULL;
         if (text == NULL) {
             g_clear_pointer(&cfs, cfs_client_free);
-        } else if ((version != checked_version || q_clock_mono_ms() >= due_ms) && check_all(cfs)) {
+            continue;
+        }
+        g_autofree char *damage = recorded_damage(text);
+        if ((version != checked_version || g_strcmp0(damage, checked_damage) != 0
+             || q_clock_mono_ms() >= due_ms)
+            && check_all(cfs)) {
+            g_free(checked_damage);
+            checked_damage = g_steal_pointer(&damage);
             checked_version = version;
             due_ms = q_clock_mono_ms() + INTERVAL_MS;
         }

@@ -12,6 +12,7 @@ storage = static_library('storage',
   'backup.c', 'btrfs.c', 'btrfs_stream.c', 'command.c', 'deadline.c', 'dir.c', 'dir_images.c', 'files.c', 'files_nfs.c', 'files_stream.c', 'folder.c', 'identity.c', 'image.c', 'iscsi.c', 'iscsi_client.c', 'label.c', 'lock.c', 'lvm.c', 'monitor.c', 'nfs.c',
   'probe.c', 'pump.c', 'rbd.c', 'reach.c', 'reserve.c', 'scan.c', 'state.c', 'storage.c', 'transfer.c', 'transfer_folder.c', 'upload.c', 'volume.c', 'zfspool.c', 'zfspool_command.c', 'zfspool_direct.c', 'zfspool_stage.c',
   'restic/backend_dir.c', 'restic/backend_http.c', 'restic/backups.c', 'restic/catalog.c', 'restic/command.c', 'restic/blobs.c', 'restic/http.c', 'restic/index_load.c', 'restic/file_cache.c',
+  'restic/completeness.c', 'restic/damage.c', 'restic/inventory.c', 'restic/kept.c',
   'restic/plugin.c', 'restic/repository.c', 'restic/shared_lock.c', 'restic/state.c', 'restic/store.c',
   dependencies: [base_dep, sys_dep, host_dep, cfs_dep, storage_core_dep, guest_core_dep, operation_core_dep, libnfs_dep, restic_core_dep, task_dep])
 storage_dep = declare_dependency(link_with: storage, dependencies: [base_dep, sys_dep, cfs_dep, storage_core_dep])

@@ -96,7 +96,7 @@ test('faulty-lines-failover', find_program('faulty-lines.sh'), args: [meson.proj
   suite: 'lab-more', timeout: 900)
 test('forced-recovery-witness', find_program('forced-recovery-sync.sh'), args: [meson.project_build_root(), 'witness'],
   suite: 'lab-more', timeout: 900)
-foreach name : ['restic-tracking', 'restic-seeded']
+foreach name : ['restic-tracking', 'restic-seeded', 'restic-losses']
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)
 endforeach
 # A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Incremental backups in a directory: what stock restic reads of them, retention, restore and verification.
 # restic.sh has faults and permissions, and restic-servers.sh the REST and S3 servers.
+# shellcheck disable=SC2016 # the hosts' shells expand these
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/restic-lib.sh
@@ -50,3 +51,19 @@ same_image node1 "$disk" raw "$restored" raw; ok "with the same disk"
 is "$(run node1 pvesm verify vault --vmid 100)" "*all of its data*exit 0" "restic finds no error"
 content vault | holds 'length == 1 and (.[0] | .notes == "a,b 100" and .verification.state == "ok" and .encrypted == "1")'
 ok "the list shows that, and the notes"
+
+# The storage loses a pack of the newest backup. restic-losses.sh mixes such faults by a seed.
+states() { content vault | jq -r 'sort_by(.ctime) | map(.verification.state // "-") | join(" ")'; }
+n dd if=/dev/urandom of="$disk" bs=1M seek=30 count=2 conv=notrunc status=none && n qm start 100 > /dev/null &&
+    n vzdump 100 --storage vault --quiet --prune-backups keep-last=3 && n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$repo"
+n pvesm prune-backups vault --keep-last 1 > /dev/null
+same "$(states)" "ok failed" "a retention sees a lost pack, and keeps the last intact backup"
+is "$(run node1 vzdump 100 --storage vault --prune-backups keep-last=3)" "*virtio0: incremental*virtio0: read 2.0 MiB*exit 0" \
+    "the next backup reads the lost chunks again"
+dumps "$repo" virtio0 "$disk" raw && same "$(states)" "ok - -" "which completes the damaged one too"
+
+# The records of a failure, as 0.5.0 wrote them after an outage.
+stock $vault/catalog tag --quiet --add failed=UPID > /dev/null && n sh -c 'echo "{\"$0\":{\"failed\":true}}" > /etc/pve/priv/restic/vault.json' "${repo##*/}"
+same "$(states)" "failed failed failed" "a failed repository marks its backups"
+n pvesm verify vault --vmid 100 > /dev/null; same "$(states)" "ok ok ok" "until a verification passes"
+n qm stop 100 > /dev/null

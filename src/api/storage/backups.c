@@ -7,7 +7,7 @@
 #include "guest/volume/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
-#include "storage/restic/backups.h"
+#include "storage/restic/kept.h"
 #include "sys/clock.h"
 
 /* Backups on a storage: notes, protection, and which of them go. */
@@ -169,10 +169,12 @@ keep_those_of_others(const Pruning *pruning, GPtrArray *volumes, GPtrArray *back
     }
 }
 
-/* @volumes (out): what the marks' names are borrowed from. Returns: (element-type StorageBackup) */
+/* @volumes (out): what the marks' names are borrowed from
+ * @refusal: (out) (optional): why all backups of some VM are kept. Returns: (element-type
+ * StorageBackup) */
 static GPtrArray *
 mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray **volumes,
-             GError **error)
+             GError **refusal, GError **error)
 {
     Storage *storage = storage_get(set, args->storage, error);
     const QSection *section =
@@ -204,8 +206,13 @@ mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray *
                         args->storage);
             return NULL;
         }
+        g_autoptr(ResticStore) store = restic_store_open(section, nullptr, error);
+        if (store == nullptr) {
+            return NULL;
+        }
         GPtrArray *backups = restic_backups_mark(&prune, *volumes, q_clock_wall_s());
         keep_those_of_others(&pruning, *volumes, backups);
+        (void)restic_kept_check(store, *volumes, backups, refusal); /* the marks obey it */
         return backups;
     }
     GPtrArray *backups = g_ptr_array_new_with_free_func(g_free);
@@ -235,7 +242,7 @@ prune_list_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GPtrArray) volumes = NULL;
     g_autoptr(GPtrArray) backups =
-        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, error) : NULL;
+        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, nullptr, error) : NULL;
 
     if (backups == NULL) {
         return NULL;
@@ -285,8 +292,10 @@ prune_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GPtrArray) volumes = NULL;
+    g_autoptr(GError) refusal = nullptr;
     g_autoptr(GPtrArray) backups =
-        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, error) : NULL;
+        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, &refusal, error)
+                    : NULL;
     int failed = 0;
 
     for (guint i = 0; backups != NULL && i < backups->len; i++) {
@@ -302,6 +311,10 @@ prune_run(ApiCall *call, const void *data, GError **error)
             api_log(call, "removing backup '%s': %s", backup->volid, why->message);
             failed++;
         }
+    }
+    if (refusal != nullptr) {
+        q_propagate_error(error, &refusal);
+        return NULL;
     }
     if (failed > 0) {
         q_set_error(error, Q_ERROR_IO, "%d %s could not be removed", failed,

@@ -89,6 +89,18 @@ find_changes(ResticIncrement *increment, JsonObject *row, BackupDisk *disk)
 }
 
 static void
+add_lost_chunks(ResticIncrement *increment, const ResticParent *parent)
+{
+    const ResticNode *image = restic_parent_disk(parent, increment->key);
+
+    for (size_t i = 0; i < increment->chunk_count; i++) {
+        if (restic_parent_lacks(parent, image, i)) {
+            increment->changed[i] = REPLICATION_CHANGED;
+        }
+    }
+}
+
+static void
 release_unchanged(const ResticIncrement *increment, BackupDisk *disk)
 {
     for (size_t first = 0, end; first < increment->chunk_count; first = end + 1) {
@@ -139,6 +151,7 @@ restic_increment_new(Helper *helper, JsonObject *row, const ResticParent *parent
         increment->reason = g_strdup(q_json_string(helper->request, "compare", NULL));
     }
     if (increment->reason == NULL) {
+        add_lost_chunks(increment, parent);
         release_unchanged(increment, disk);
     }
     return increment;

@@ -1,18 +1,17 @@
 #include "backup/restic/parent.h"
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "storage/restic/command.h"
+#include "storage/restic/blobs.h"
 #include "storage/restic/core/manifest.h"
 #include "storage/restic/core/tree_cache.h"
+#include "storage/restic/index_load.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/space.h"
 
-enum { FETCH_STALL_MS = 60000, UNUSED_S = 45 * 24 * 3600 };
+enum { UNUSED_S = 45 * 24 * 3600 };
 
 /* @id: (nullable): NULL for the repository's directory */
 static char *
@@ -57,14 +56,6 @@ restic_tree_cache_store(const ResticRepository *repository, const char *cache, c
     }
 }
 
-static bool
-has_id(GBytes *text, const ResticId *id)
-{
-    ResticId hash = restic_id_of_bytes(text);
-
-    return restic_id_equal(&hash, id);
-}
-
 static GPtrArray *
 read_cached(const ResticRepository *repository, const char *cache, const ResticId *id)
 {
@@ -79,52 +70,46 @@ read_cached(const ResticRepository *repository, const char *cache, const ResticI
     return tree;
 }
 
-static bool
-tick(const char *out, gpointer backend)
+typedef struct {
+    const ResticRepository *repository;
+    const ResticInventory *inventory; /* (nullable) */
+    const char *cache;
+    ResticBlobIndex
+        *index;       /* (nullable): loaded if there is no inventory and a tree is not cached */
+    GHashTable *used; /* the names of the files in the cache */
+} Loading;
+
+static void
+loading_clear(Loading *loading)
 {
-    restic_backend_tick(backend);
-    return true;
+    restic_blob_index_free(loading->index);
+    g_hash_table_unref(loading->used);
 }
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Loading, loading_clear)
 
 static GBytes *
-fetch(const ResticRepository *repository, const ResticId *id, GError **error)
+fetch(Loading *loading, const ResticId *id, GError **error)
 {
-    ResticIdText name = restic_id_text(id);
-    const char *const words[] = { "cat", "blob", name.text, "--no-lock", "--quiet", NULL };
-    QRunOptions options = { .output_fd = memfd_create("restic-tree", MFD_CLOEXEC),
-                            .stall_ms = FETCH_STALL_MS,
-                            .tick = tick,
-                            .data = repository->store->backend };
-
-    if (options.output_fd < 0) {
-        q_set_error_errno(error, errno, "cannot store a tree");
-        return NULL;
+    if (loading->inventory == nullptr && loading->index == nullptr
+        && (loading->index = restic_index_load(loading->repository, nullptr, error)) == nullptr) {
+        return nullptr;
     }
-    bool ran = restic_command_run(repository->store, repository->name, words, &options, error);
-    g_autoptr(GMappedFile) file =
-        ran ? g_mapped_file_new_from_fd(options.output_fd, FALSE, NULL) : NULL;
-    g_autoptr(GBytes) text = file != NULL ? g_mapped_file_get_bytes(file) : NULL;
-    close(options.output_fd);
-    if (ran && (text == NULL || !has_id(text, id))) {
-        q_set_error(error, Q_ERROR_INVALID, "restic did not return the tree %s", name.text);
-        return NULL;
-    }
-    return g_steal_pointer(&text);
+    return restic_blob_load(loading->repository,
+                            loading->index != nullptr ? loading->index : loading->inventory->index,
+                            RESTIC_TREE, id, error);
 }
 
-/* @used: gets the name of its file in the cache */
 static GPtrArray *
-load_tree(const ResticRepository *repository, const char *cache, const ResticId *id,
-          GHashTable *used, GError **error)
+load_tree(Loading *loading, const ResticId *id, GError **error)
 {
-    GPtrArray *tree = read_cached(repository, cache, id);
-    g_autoptr(GBytes) text = tree == NULL ? fetch(repository, id, error) : NULL;
+    GPtrArray *tree = read_cached(loading->repository, loading->cache, id);
+    g_autoptr(GBytes) text = tree == NULL ? fetch(loading, id, error) : NULL;
 
     if (text != NULL && (tree = restic_tree_parse(text, error)) != NULL) {
-        restic_tree_cache_store(repository, cache, id, tree);
+        restic_tree_cache_store(loading->repository, loading->cache, id, tree);
     }
-    g_hash_table_add(used, g_strdup(restic_id_text(id).text));
-    restic_backend_tick(repository->store->backend);
+    g_hash_table_add(loading->used, g_strdup(restic_id_text(id).text));
+    restic_backend_tick(loading->repository->store->backend);
     return tree;
 }
 
@@ -154,16 +139,18 @@ trim_cache(const ResticRepository *repository, const char *cache, GHashTable *us
 }
 
 ResticParent *
-restic_parent_load(const ResticRepository *repository, const char *cache, const ResticId *id,
-                   GError **error)
+restic_parent_load(const ResticRepository *repository, const ResticInventory *inventory,
+                   const char *cache, const ResticId *id, GError **error)
 {
     g_autoptr(ResticParent) parent = g_new0(ResticParent, 1);
-    g_autoptr(GHashTable) used = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_auto(Loading) loading = { repository, inventory, cache, nullptr,
+                                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
 
     parent->id = *id;
+    parent->inventory = inventory;
     parent->disks =
         g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
-    parent->root = load_tree(repository, cache, id, used, error);
+    parent->root = load_tree(&loading, id, error);
     if (parent->root == NULL) {
         return NULL;
     }
@@ -171,7 +158,7 @@ restic_parent_load(const ResticRepository *repository, const char *cache, const 
         const ResticNode *node = parent->root->pdata[i];
 
         if (node->is_directory) {
-            GPtrArray *tree = load_tree(repository, cache, &node->subtree, used, error);
+            GPtrArray *tree = load_tree(&loading, &node->subtree, error);
 
             if (tree == NULL) {
                 return NULL;
@@ -179,7 +166,7 @@ restic_parent_load(const ResticRepository *repository, const char *cache, const 
             g_hash_table_insert(parent->disks, node->name, tree);
         }
     }
-    trim_cache(repository, cache, used);
+    trim_cache(repository, cache, loading.used);
     return g_steal_pointer(&parent);
 }
 
@@ -199,4 +186,11 @@ restic_parent_disk(const ResticParent *parent, const char *key)
     const GPtrArray *tree = parent != NULL ? g_hash_table_lookup(parent->disks, key) : NULL;
 
     return tree != NULL ? restic_tree_find(tree, RESTIC_DISK_NAME) : NULL;
+}
+
+bool
+restic_parent_lacks(const ResticParent *parent, const ResticNode *image, size_t index)
+{
+    return parent->inventory != nullptr
+           && !restic_inventory_has(parent->inventory, RESTIC_DATA, &image->chunks[index]);
 }

@@ -2,11 +2,13 @@
 #include <inttypes.h>
 #include <string.h>
 #include "backup/restic/site.h"
+#include "backup/retention.h"
 #include "backup/vm_config.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
-#include "storage/restic/core/comparison.h"
-#include "storage/restic/shared_lock.h"
+#include "storage/restic/completeness.h"
+#include "storage/restic/damage.h"
+#include "storage/restic/kept.h"
 #include "sys/clock.h"
 #include "sys/wait.h"
 
@@ -18,11 +20,13 @@ typedef struct {
     ResticStore *store;
     ResticRepository *repository;
     ResticLock *lock;
+    ResticInventory *inventory; /* (nullable): only if files have changed since the parent */
 } Step;
 
 static void
 step_clear(Step *step)
 {
+    restic_inventory_free(step->inventory);
     restic_lock_release(step->lock);
     restic_repository_free(step->repository);
     restic_store_free(step->store);
@@ -165,7 +169,9 @@ check_counts(const Step *step, const GPtrArray *volumes, GError **error)
         const ResticBackup *backup = restic_backup_of(volumes->pdata[i]);
 
         if (strcmp(backup->name.series, text_of(step, "series")) == 0) {
-            *(backup->volume.is_protected ? &protected : &plain) += 1;
+            protected += backup->volume.is_protected;
+            plain += !backup->volume.is_protected
+                     && restic_retention_owns(step->helper->request, backup);
         }
     }
     int64_t count_max = q_json_int(step->helper->request, "count-max", -1);
@@ -215,14 +221,18 @@ choose_name(const Step *step, const GPtrArray *volumes, GError **error)
 
 /* B2: any doubt about the parent means more work, never a failure. */
 static ResticParent *
-load_parent(const Step *step, const ResticId *tree)
+load_parent(const Step *step, const ResticId *tree, int64_t time_s)
 {
     g_autoptr(GError) error = NULL;
-    ResticParent *parent = restic_parent_load(step->repository, RESTIC_TREE_CACHE, tree, &error);
+    ResticParent *parent =
+        restic_parent_load(step->repository, step->inventory, RESTIC_TREE_CACHE, tree, &error);
 
     if (parent == NULL) {
-        helper_log("warn", "cannot read the previous backup, so all data is uploaded: %s",
+        helper_log("warn", "cannot read the previous backup, so all data is read: %s",
                    error->message);
+    }
+    if (parent == NULL && error->code == Q_ERROR_INVALID) {
+        restic_damage_record(step->store, step->repository->name, time_s);
     }
     return parent;
 }
@@ -258,13 +268,62 @@ find_last(const GPtrArray *snapshots)
     return count > 0 ? snapshots->pdata[count - 1] : NULL;
 }
 
+static void
+log_inventory(const Step *step, ResticPeriod incomplete)
+{
+    const ResticInventory *inventory = step->inventory;
+
+    if (inventory->loss != nullptr) {
+        helper_log("warn", "repository '%s' had %s: check the storage", step->repository->name,
+                   inventory->loss);
+    }
+    if (inventory->adopted_packs > 0) {
+        helper_log("info", "reusing %u stored pack(s) that the index lacked",
+                   inventory->adopted_packs);
+    }
+    if (incomplete.last_s != 0) {
+        helper_log("warn", "earlier backups lack data; this one uploads what it needs again");
+    }
+}
+
+/* Finds out what the repository holds. Result: "files" if that is all of @parent, which is nullable
+ * @error: Q_ERROR_INVALID if the repository has damage that cannot be repaired */
 static bool
-choose_parent(const Step *step, GError **error)
+survey(Step *step, const GPtrArray *snapshots, const ResticSnapshot *parent, GError **error)
+{
+    ResticId digest;
+    ResticPeriod incomplete;
+    bool are_unchanged = false;
+
+    if (!restic_files_are_unchanged(step->repository, parent, &digest, &are_unchanged, error)) {
+        return false;
+    }
+    if (are_unchanged) {
+        set_id(step, "files", &digest);
+        return true;
+    }
+    step->inventory = restic_inventory_take(step->repository, step->lock, error);
+    if (step->inventory == nullptr || !restic_inventory_check_sound(step->inventory, error)
+        || !restic_examine_backups(step->inventory, snapshots, RESTIC_EXAMINE_NEWEST, &incomplete,
+                                   error)) {
+        return false;
+    }
+    log_inventory(step, incomplete);
+    json_object_set_boolean_member(step->helper->result, "heals", incomplete.last_s != 0);
+    return true;
+}
+
+static bool
+choose_parent(Step *step, GError **error)
 {
     g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(step->repository, error);
     const ResticSnapshot *last = find_last(snapshots);
-    g_autoptr(ResticParent) parent = last != NULL ? load_parent(step, &last->tree) : NULL;
 
+    if (snapshots == NULL || !survey(step, snapshots, last, error)) {
+        return false;
+    }
+    g_autoptr(ResticParent) parent =
+        last != NULL ? load_parent(step, &last->tree, last->time_s) : NULL;
     if (parent != NULL) {
         JsonObject *result = step->helper->result;
 
@@ -273,7 +332,37 @@ choose_parent(const Step *step, GError **error)
         json_object_set_object_member(result, "parent-sizes", disk_sizes(parent));
         set_id(step, "parent", &last->tree);
     }
-    return snapshots != NULL;
+    return true;
+}
+
+static bool
+enter_repository(Step *step, GError **error)
+{
+    if (!open_target(step, error)) {
+        return false;
+    }
+    sweep(step);
+    return wait_for_lock(step, error) && choose_parent(step, error);
+}
+
+/* With that damage recorded, the catalog names a new repository (B7). */
+static bool
+enter_sound_repository(Step *step, GError **error)
+{
+    g_autoptr(GError) cause = nullptr;
+
+    if (enter_repository(step, &cause)) {
+        return true;
+    }
+    if (step->inventory == nullptr || cause->code != Q_ERROR_INVALID) {
+        return q_propagate_error(error, &cause);
+    }
+    helper_log("warn", "cannot repair the damage: %s", cause->message);
+    restic_damage_record(step->store, step->repository->name, 0);
+    g_clear_pointer(&step->inventory, restic_inventory_free);
+    g_clear_pointer(&step->lock, restic_lock_release);
+    g_clear_pointer(&step->repository, restic_repository_free);
+    return enter_repository(step, error);
 }
 
 static bool
@@ -281,13 +370,11 @@ prepare(Step *step, GError **error)
 {
     ResticId lock;
 
-    if (!restic_command_check_installed(error) || !open_target(step, error)) {
+    if (!restic_command_check_installed(error) || !enter_sound_repository(step, error)) {
         return false;
     }
-    sweep(step);
-    g_autoptr(GPtrArray) volumes =
-        wait_for_lock(step, error) ? list_backups(step, false, error) : NULL;
-    return volumes != NULL && check_counts(step, volumes, error) && choose_parent(step, error)
+    g_autoptr(GPtrArray) volumes = list_backups(step, false, error);
+    return volumes != NULL && check_counts(step, volumes, error)
            && choose_name(step, volumes, error)
            && restic_lock_hand_over(g_steal_pointer(&step->lock), &lock, error);
 }
@@ -310,6 +397,7 @@ struct ResticUpload {
     Step step;
     ResticParent *parent; /* (nullable) */
     ResticWriter *writer;
+    ResticId files; /* the digest of the repository's files before this backup */
 };
 
 /* By its tree, because a change of notes gives a snapshot another ID.
@@ -345,12 +433,21 @@ restic_upload_begin(Helper *helper, GError **error)
         blame_storage(step, error);
         return NULL;
     }
+    if (!restic_id_parse(text_of(step, "files"), &upload->files)) {
+        step->inventory = restic_inventory_take(step->repository, step->lock, error);
+        if (step->inventory == nullptr || !restic_inventory_check_sound(step->inventory, error)) {
+            blame_storage(step, error);
+            return NULL;
+        }
+        upload->files = step->inventory->digest;
+    }
     if (restic_id_parse(text_of(step, "parent"), &tree)
         && find_snapshot(step, &tree, &snapshot, NULL)) {
-        upload->parent = load_parent(step, &tree);
+        upload->parent = load_parent(step, &tree, q_json_int(helper->request, "parent-time", 1));
     }
-    upload->writer = restic_writer_new(step->repository, upload->parent, RESTIC_TREE_CACHE,
-                                       (int)q_json_int(helper->request, "threads", 0));
+    upload->writer =
+        restic_writer_new(step->repository, step->lock, step->inventory, upload->parent,
+                          RESTIC_TREE_CACHE, (int)q_json_int(helper->request, "threads", 0));
     return g_steal_pointer(&upload);
 }
 
@@ -383,6 +480,8 @@ restic_upload_finish(ResticUpload *upload, GError **error)
         || !restic_lock_hand_over(g_steal_pointer(&step->lock), &lock, error)) {
         return blame_storage(step, error);
     }
+    restic_files_merge(&written.digest, &upload->files);
+    set_id(step, "expected-files", &written.digest);
     set_id(step, "tree", &written.tree);
     set_id(step, "lock", &lock);
     if (upload->parent != NULL) {
@@ -463,6 +562,68 @@ tag_suspects(const Step *step, const ResticPeriod *missed, GError **error)
     return ok;
 }
 
+/* For a repository whose listing is not as expected, or whose earlier backups lacked data. */
+static bool
+examine_written(const Step *step, const ResticSnapshot *snapshot, ResticId *digest, GError **error)
+{
+    g_autoptr(ResticLock) lock = restic_lock_take(step->repository, step->worker, error);
+    ResticPeriod incomplete;
+
+    if (lock == nullptr) {
+        return false;
+    }
+    g_autoptr(GPtrArray) earlier = restic_backups_snapshots(step->repository, error);
+    if (earlier == nullptr) {
+        return false;
+    }
+    g_autoptr(ResticInventory) inventory = restic_inventory_take(step->repository, lock, error);
+    if (inventory == nullptr
+        || !restic_examine_backups(inventory, earlier, RESTIC_EXAMINE_NEWEST, &incomplete, error)
+        || !restic_inventory_check_sound(inventory, error)
+        || !restic_check_complete(inventory, snapshot, error)) {
+        return false;
+    }
+    *digest = inventory->digest;
+    return true;
+}
+
+/* The server must list every index and pack that the backup needs, with its size. */
+static bool
+prove_stored(const Step *step, ResticSnapshot *snapshot, GError **error)
+{
+    ResticId digest;
+
+    if (!restic_files_digest(step->repository, &digest, error)) {
+        return false;
+    }
+    if ((strcmp(restic_id_text(&digest).text, text_of(step, "expected-files")) != 0
+         || q_json_bool(step->helper->request, "heals", false))
+        && !examine_written(step, snapshot, &digest, error)) {
+        return q_prefix_error(error, "cannot confirm that the backup is stored: ");
+    }
+    restic_files_tag(snapshot, &digest);
+    return true;
+}
+
+/* A prune that has begun before the snapshot was durable may delete its data. */
+static bool
+save_under_lock(const Step *step, const ResticSnapshot *snapshot, const ResticId *lock,
+                GError **error)
+{
+    g_autofree char *json = q_json_object_text(snapshot->json, Q_JSON_COMPACT);
+    ResticId id;
+
+    if (!restic_lock_check(step->repository, lock, error)
+        || !restic_repository_save(step->repository, "snapshots", json, &id, error)) {
+        return false;
+    }
+    if (!restic_lock_check(step->repository, lock, error)) {
+        restic_repository_remove(step->repository, "snapshots", &id, nullptr);
+        return false;
+    }
+    return true;
+}
+
 static bool
 save_snapshot(const Step *step, GError **error)
 {
@@ -489,9 +650,8 @@ save_snapshot(const Step *step, GError **error)
     restic_snapshot_set_tag(snapshot, RESTIC_TAG_PROTECTED,
                             q_json_bool(request, "protected", false) ? "" : NULL);
     restic_site_describe(snapshot, request);
-    return tag_comparison(step, snapshot, error)
-           && restic_lock_check(step->repository, &lock, error)
-           && restic_repository_save_snapshot(step->repository, snapshot, error);
+    return tag_comparison(step, snapshot, error) && prove_stored(step, snapshot, error)
+           && save_under_lock(step, snapshot, &lock, error);
 }
 
 static const ResticBackup *
@@ -522,7 +682,10 @@ apply_retention(const Step *step, const char *retention, GError **error)
     if (volumes == NULL) {
         return false;
     }
-    g_autoptr(GPtrArray) marks = restic_backups_mark(&keep, volumes, q_clock_wall_s());
+    g_autoptr(GPtrArray) marks = restic_retention_mark(step->helper->request, &keep, volumes);
+    if (!restic_kept_check(step->store, volumes, marks, error)) {
+        return false;
+    }
     for (guint i = 0; i < marks->len; i++) {
         const StorageBackup *marked = marks->pdata[i];
 

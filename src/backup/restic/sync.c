@@ -3,9 +3,10 @@
 #include <unistd.h>
 #include "backup/restic/config_archives.h"
 #include "backup/restic/task_log.h"
-#include "storage/restic/backups.h"
 #include "storage/restic/command.h"
-#include "storage/restic/shared_lock.h"
+#include "storage/restic/completeness.h"
+#include "storage/restic/damage.h"
+#include "storage/restic/kept.h"
 #include "sys/clock.h"
 #include "sys/wait.h"
 
@@ -195,30 +196,54 @@ has_owner_of(const Side *side, const ResticSnapshot *snapshot)
     return false;
 }
 
-/* Only to copies: a job that writes to the target directly has a retention of its own. */
+/* Only copies expire: a job that writes to the target directly has a retention of its own. */
 static bool
-apply_retention(const Run *run, const Side *source, const Side *target, GError **error)
+is_expired_copy(const GPtrArray *expired, const Side *source, const ResticBackup *backup)
+{
+    for (guint i = 0; i < expired->len; i++) {
+        const ResticSnapshot *snapshot = expired->pdata[i];
+
+        if (restic_id_equal(&snapshot->id, &backup->snapshot)) {
+            return has_owner_of(source, snapshot);
+        }
+    }
+    return false;
+}
+
+static bool
+apply_retention(const Run *run, const ResticEntry *entry, const Side *source, const Side *target,
+                GError **error)
 {
     g_autoptr(GPtrArray) expired =
         restic_snapshots_expired(&run->retention, target->snapshots, q_clock_wall_s());
-    ResticBackup backup = { 0 };
+    g_autoptr(GPtrArray) volumes =
+        g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
+    g_autoptr(GPtrArray) marks = g_ptr_array_new_with_free_func(g_free);
 
-    restic_name_parse(target->repository->name, &backup.name);
-    for (guint i = 0; i < expired->len; i++) {
-        const ResticSnapshot *snapshot = expired->pdata[i];
-        g_autofree char *name = restic_volume_name(backup.name.vmid, snapshot->time_s);
-        g_autofree char *volid = g_strconcat(run->target_store->id, ":", name, NULL);
+    if (expired->len > 0 && !restic_backups_list(run->target, entry->name.vmid, volumes, error)) {
+        return false;
+    }
+    for (guint i = 0; i < volumes->len; i++) {
+        const ResticBackup *backup = restic_backup_of(volumes->pdata[i]);
+        StorageBackup mark = { .volid = backup->volume.volid,
+                               .mark =
+                                   is_expired_copy(expired, source, backup) ? "remove" : "keep" };
 
-        if (!has_owner_of(source, snapshot)) {
+        g_ptr_array_add(marks, g_memdup2(&mark, sizeof mark));
+    }
+    if (!restic_kept_check(run->target_store, volumes, marks, error)) {
+        return false;
+    }
+    for (guint i = 0; i < volumes->len; i++) {
+        const ResticBackup *backup = restic_backup_of(volumes->pdata[i]);
+
+        if (strcmp(((const StorageBackup *)marks->pdata[i])->mark, "remove") != 0) {
             continue;
         }
-        backup.suffix = restic_snapshot_suffix(snapshot);
-        backup.volume = (StorageVolume){ .volid = volid, .ctime_s = snapshot->time_s };
-        backup.snapshot = snapshot->id;
-        if (!restic_backup_forget(run->target_store, &backup, error)) {
+        if (!restic_backup_forget(run->target_store, backup, error)) {
             return false;
         }
-        restic_task_log(&run->log, RESTIC_INFO, "removing backup '%s'", volid);
+        restic_task_log(&run->log, RESTIC_INFO, "removing backup '%s'", backup->volume.volid);
     }
     return true;
 }
@@ -256,6 +281,74 @@ open_source(const Run *run, const ResticEntry *entry, Side *source, GError **err
     return side_read(source, error);
 }
 
+/* `restic copy` would fail on them. */
+static void
+drop_incomplete(const Run *run, const ResticEntry *entry, Side *source)
+{
+    for (guint i = source->snapshots->len; i > 0; i--) {
+        int64_t time_s = ((const ResticSnapshot *)source->snapshots->pdata[i - 1])->time_s;
+
+        if (restic_verification_of(&entry->verification, time_s).failed) {
+            g_autofree char *time = restic_time_text(time_s);
+
+            restic_task_log(&run->log, RESTIC_WARNING,
+                            "the backup of %s is skipped: it may lack data", time);
+            g_ptr_array_remove_index(source->snapshots, i - 1);
+        }
+    }
+}
+
+/* `restic copy` trusts the target's index, and never completes a backup that is already there.
+ * Errors: Q_ERROR_INVALID if the repository is damaged */
+static bool
+check_target(const Side *target, GError **error)
+{
+    g_autoptr(ResticInventory) inventory =
+        restic_inventory_take(target->repository, target->lock, error);
+    ResticPeriod incomplete;
+
+    return inventory != nullptr && restic_inventory_check_sound(inventory, error)
+           && restic_examine_backups(inventory, target->snapshots, RESTIC_EXAMINE_NEWEST,
+                                     &incomplete, error)
+           && (incomplete.last_s == 0
+               || q_set_error(error, Q_ERROR_INVALID, "backups in repository '%s' lack data",
+                              target->repository->name));
+}
+
+static bool
+enter_target(const Run *run, const ResticEntry *entry, Side *target, GError **error)
+{
+    target->repository = restic_catalog_target(run->target, &entry->name, error);
+    return target->repository != nullptr && side_lock(run, target, error)
+           && side_read(target, error) && check_target(target, error);
+}
+
+/* With the damage recorded, the catalog names a new repository, which gets all backups. */
+static bool
+open_target(Run *run, const ResticEntry *entry, Side *target, GError **error)
+{
+    g_autoptr(GError) cause = nullptr;
+
+    if (enter_target(run, entry, target, &cause)) {
+        return true;
+    }
+    if (target->snapshots == nullptr || cause->code != Q_ERROR_INVALID) {
+        return q_propagate_error(error, &cause);
+    }
+    restic_task_log(&run->log, RESTIC_WARNING, "storage '%s': %s; beginning a new repository",
+                    run->target_store->id, cause->message);
+    restic_damage_record(run->target_store, target->repository->name, 0);
+    side_clear(target);
+    *target = (Side){};
+    ResticCatalog *catalog = restic_catalog_open(run->target_store, error);
+    if (catalog == nullptr) {
+        return false;
+    }
+    restic_catalog_free(run->target);
+    run->target = catalog;
+    return enter_target(run, entry, target, error);
+}
+
 static bool
 sync_entry(Run *run, const ResticEntry *entry, GError **error)
 {
@@ -272,15 +365,14 @@ sync_entry(Run *run, const ResticEntry *entry, GError **error)
     if (source.repository == NULL || entry->verification.failed) {
         return skip_damaged(run, entry, error);
     }
-    target.repository = restic_catalog_target(run->target, &entry->name, error);
-    if (target.repository == NULL || !side_lock(run, &target, error) || !side_read(&target, error)
-        || !update_tags(run, &source, &target, error)) {
+    drop_incomplete(run, entry, &source);
+    if (!open_target(run, entry, &target, error) || !update_tags(run, &source, &target, error)) {
         return q_prefix_error(error, "storage '%s': ", run->target_store->id);
     }
     if (!copy_missing(run, &source, &target, error)) {
         return false;
     }
-    if (!apply_retention(run, &source, &target, &unpruned)) {
+    if (!apply_retention(run, entry, &source, &target, &unpruned)) {
         restic_task_log(&run->log, RESTIC_WARNING, "cannot prune older backups: %s",
                         unpruned->message);
     }

@@ -2,18 +2,19 @@
 #include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
-#include "backup/restic/config_archives.h"
 #include "backup/restic/task_log.h"
+#include "notify/notify.h"
+#include "storage/restic/backups.h"
 #include "storage/restic/command.h"
-#include "storage/restic/shared_lock.h"
+#include "storage/restic/completeness.h"
 #include "sys/clock.h"
-#include "sys/space.h"
 #include "sys/stop.h"
 #include "sys/wait.h"
 #include "task/task.h"
 
 enum {
     PARTS = 30,
+    DAY_S = 24 * 3600,
     SMALL_BYTES = 1 << 30, /* a repository with less data in all its backups is read completely */
     IDLE_WAIT_MS = 10 * 60 * 1000,
     IDLE_POLL_MS = 1000,
@@ -25,10 +26,7 @@ typedef struct {
     ResticStore *store;
     ResticCatalog *catalog;
     bool is_stopped;
-    bool has_write_failure;
 } Run;
-
-typedef bool (*Visit)(Run *run, const ResticEntry *entry, GError **error);
 
 static void
 run_clear(Run *run)
@@ -48,85 +46,17 @@ run_begin(Run *run, const ResticUpkeep *options, GError **error)
            && (run->catalog = restic_catalog_open(run->store, error)) != NULL;
 }
 
-/* restic needs an exclusive lock, and retries for minutes if it cannot write one. */
-static bool
-wait_until_idle(const Run *run, const ResticRepository *repository, GError **error)
-{
-    QWait wait = q_wait_begin(IDLE_WAIT_MS, IDLE_POLL_MS);
-
-    for (bool is_first = true;; is_first = false) {
-        g_autoptr(GError) cause = NULL;
-
-        if (restic_lock_check_none(repository, &cause)) {
-            g_autoptr(ResticLock) trial = restic_lock_take(repository, getpid(), error);
-
-            return trial != NULL;
-        }
-        if (cause->code == Q_ERROR_BUSY && is_first) {
-            restic_task_log(&run->log, RESTIC_INFO, "%s; waiting", cause->message);
-        }
-        if (cause->code != Q_ERROR_BUSY || !q_wait_pause(&wait, NULL)) {
-            return q_propagate_error(error, &cause);
-        }
-    }
-}
-
-/* A restic that is killed leaves its lock, which would hold up backups on other nodes. */
 static bool
 run_restic(Run *run, const ResticRepository *repository, const char *const *words, GError **error)
 {
     g_autoptr(GError) cause = NULL;
 
-    if (strcmp(words[0], "prune") == 0 && !restic_lock_check_clock(error)) {
-        return false;
-    }
     q_stop_hold();
     bool succeeded = restic_command_run(run->store, repository->name, words, NULL, &cause);
-    if (!succeeded && !run->store->read_only) {
-        (void)restic_lock_check_none(repository, NULL);
-    }
     run->is_stopped = q_stop_take() || (!succeeded && cause->code == Q_ERROR_BUSY);
     q_stop_release();
     return succeeded || q_propagate_error(error, &cause);
 }
-
-/* Returns: the number of failures */
-static guint
-visit_entries(Run *run, Visit visit)
-{
-    const GPtrArray *entries = run->catalog->entries;
-    guint failures = 0;
-
-    for (guint i = 0; i < entries->len && !run->is_stopped; i++) {
-        const ResticEntry *entry = entries->pdata[i];
-        g_autoptr(GError) error = NULL;
-
-        if (run->options->vmid != 0 && run->options->vmid != entry->name.vmid) {
-            continue;
-        }
-        restic_task_log(&run->log, RESTIC_INFO, "repository %u of %u: '%s' (VM %u)", i + 1,
-                        entries->len, entry->text, entry->name.vmid);
-        if (!visit(run, entry, &error)) {
-            restic_task_log(&run->log, RESTIC_INFO, "ERROR: %s", error->message);
-            run->has_write_failure |= error->code == Q_ERROR_FULL || error->code == Q_ERROR_IO;
-            failures++;
-        }
-    }
-    return failures;
-}
-
-static bool
-conclude(const Run *run, const char *what, guint failures, GError **error)
-{
-    if (run->is_stopped) {
-        return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
-    }
-    return failures == 0
-           || q_set_error(error, Q_ERROR_IO, "the %s of storage '%s' failed for %u %s", what,
-                          run->store->id, failures, failures == 1 ? "repository" : "repositories");
-}
-
-/* ------------------------------------------------------------------ verification */
 
 /* restic has one exit status for damage and for every other failure. */
 static bool
@@ -136,32 +66,78 @@ reports_damage(const GError *error)
            || strstr(q_error_quote(error), "LoadIndex returned errors") != NULL;
 }
 
-/* @reading: restic's option. Errors: Q_ERROR_INVALID if the repository is damaged */
+/* The shared lock keeps a prune away, and holds up no backup.
+ * @lock: (out): NULL if the storage cannot be written */
 static bool
-check(Run *run, const ResticRepository *repository, const char *reading, GError **error)
+lock_if_writable(const Run *run, const ResticRepository *repository, ResticLock **lock,
+                 GError **error)
 {
-    g_autoptr(GError) unlocked = NULL, first = NULL, second = NULL, unreachable = NULL;
-    bool locks = !run->store->read_only && wait_until_idle(run, repository, &unlocked);
-    const char *const words[] = { "check", reading, locks ? NULL : "--no-lock", NULL };
+    QWait wait = q_wait_begin(IDLE_WAIT_MS, IDLE_POLL_MS);
 
-    if (unlocked != NULL && unlocked->code == Q_ERROR_BUSY) {
-        return q_propagate_error(error, &unlocked);
+    for (bool is_first = true; !run->store->read_only; is_first = false) {
+        g_autoptr(GError) cause = nullptr;
+
+        *lock = restic_lock_take(repository, getpid(), &cause);
+        if (*lock != nullptr || cause->code != Q_ERROR_BUSY) {
+            break;
+        }
+        if (is_first) {
+            restic_task_log(&run->log, RESTIC_INFO, "%s; waiting", cause->message);
+        }
+        if (!q_wait_pause(&wait, nullptr)) {
+            return q_propagate_error(error, &cause);
+        }
     }
+    return true;
+}
+
+/* The data that one verification reads. */
+typedef struct {
+    int first, count; /* of PARTS, from 0; the range wraps around */
+} Share;
+
+constexpr Share ALL_DATA = { 0, PARTS };
+
+static uint32_t
+parts_of(Share share)
+{
+    uint32_t parts = 0;
+
+    for (int i = 0; i < share.count; i++) {
+        parts |= UINT32_C(1) << (share.first + i) % PARTS;
+    }
+    return parts;
+}
+
+/* restic reads all data or one part, and the inventory the others.
+ * Errors: Q_ERROR_INVALID if the repository is damaged */
+static bool
+check(Run *run, const ResticInventory *inventory, Share share, GError **error)
+{
+    const ResticRepository *repository = inventory->repository;
+    bool reads_all = share.count == PARTS;
+    g_autofree char *subset = g_strdup_printf("--read-data-subset=%d/%d", share.first + 1, PARTS);
+    const char *const words[] = { "check", reads_all ? "--read-data" : subset, "--no-lock", NULL };
+    g_autoptr(GError) first = NULL, second = NULL;
+
     if (run_restic(run, repository, words, &first)) {
-        return true;
+        Share rest = { share.first + 1, reads_all ? 0 : share.count - 1 };
+
+        return restic_inventory_read_packs(inventory, parts_of(rest), PARTS, error);
     }
     if (!reports_damage(first) || run->is_stopped) {
         return q_propagate_error(error, &first);
     }
-    /* An outage of the storage looks like damage, and the verdict is final. */
+    /* restic reports an outage, or a backup that is deleted meanwhile, as damage too. */
+    if (!restic_inventory_read_packs(inventory, parts_of(share), PARTS, error)) {
+        return false;
+    }
     if (run_restic(run, repository, words, &second)) {
         return true;
     }
-    if (!restic_catalog_check_present(run->store, &unreachable)) {
-        return q_wrap_error(error, unreachable, Q_ERROR_IO, "%s", unreachable->message);
-    }
-    return q_wrap_error(error, second, reports_damage(second) ? Q_ERROR_INVALID : Q_ERROR_IO, "%s",
-                        second->message);
+    return restic_inventory_check_present(repository, error)
+           && q_wrap_error(error, second, reports_damage(second) ? Q_ERROR_INVALID : Q_ERROR_IO,
+                           "%s", second->message);
 }
 
 static bool
@@ -177,29 +153,77 @@ is_small(const GPtrArray *snapshots)
     return bytes <= SMALL_BYTES;
 }
 
-static bool
-check_entry(Run *run, const ResticEntry *entry, GError **error)
+/* A part for each day since the last verification, so that missed nights are made up. */
+static Share
+choose_share(const Run *run, const ResticVerification *last, const GPtrArray *snapshots)
 {
-    g_autoptr(ResticRepository) repository = restic_repository_open(run->store, entry->text, error);
-    g_autoptr(GPtrArray) snapshots =
-        repository != NULL ? restic_repository_snapshots(repository, error) : NULL;
+    int64_t days = last->time_s != 0 ? (q_clock_wall_s() - last->time_s + DAY_S / 2) / DAY_S : 1;
 
-    if (snapshots == NULL) {
-        return false;
-    }
-    bool reads_all = run->options->full || is_small(snapshots);
-    int part = (int)(entry->verification.count % PARTS) + 1;
-    g_autofree char *subset = g_strdup_printf("--read-data-subset=%d/%d", part, PARTS);
-    if (!check(run, repository, reads_all ? "--read-data" : subset, error)) {
-        return false;
-    }
-    if (reads_all) {
+    return run->options->full || last->failed || is_small(snapshots) || days >= PARTS
+               ? ALL_DATA
+               : (Share){ (int)(last->count % PARTS), (int)MAX(days, 1) };
+}
+
+static void
+log_share(const Run *run, Share share)
+{
+    if (share.count == PARTS) {
         restic_task_log(&run->log, RESTIC_INFO,
                         "no errors in its structure and in all of its data");
+    } else if (share.count == 1) {
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "no errors in its structure and in part %d of %d of its data",
+                        share.first + 1, PARTS);
     } else {
         restic_task_log(&run->log, RESTIC_INFO,
-                        "no errors in its structure and in part %d of %d of its data", part, PARTS);
+                        "no errors in its structure and in %d of %d parts of its data", share.count,
+                        PARTS);
     }
+}
+
+/* @result: (inout): gets "count" and "incomplete". @newest_s: (out): the time of the last backup
+ * Errors: Q_ERROR_INVALID if the repository is unfit for further backups */
+static bool
+check_entry(Run *run, const ResticEntry *entry, ResticVerification *result, int64_t *newest_s,
+            GError **error)
+{
+    g_autoptr(GError) cause = nullptr;
+    g_autoptr(ResticRepository) repository =
+        restic_catalog_open_repository(run->store, entry->text, &cause);
+    g_autoptr(ResticLock) lock = nullptr;
+
+    if (repository == nullptr) {
+        return q_wrap_error(error, cause,
+                            restic_repository_is_lost(cause) ? Q_ERROR_INVALID : Q_ERROR_IO, "%s",
+                            cause->message);
+    }
+    if (!lock_if_writable(run, repository, &lock, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(repository, error);
+    if (snapshots == nullptr) {
+        return false;
+    }
+    g_autoptr(ResticInventory) inventory = restic_inventory_take(repository, lock, error);
+    if (inventory == nullptr || !restic_inventory_check_sound(inventory, error)
+        || !restic_examine_backups(inventory, snapshots, RESTIC_EXAMINE_ALL, &result->incomplete,
+                                   error)) {
+        return false;
+    }
+    if (inventory->loss != nullptr) {
+        restic_task_log(&run->log, RESTIC_WARNING, "'%s' had %s: check the storage", entry->text,
+                        inventory->loss);
+    }
+    Share share = choose_share(run, &entry->verification, snapshots);
+    result->count += share.count % PARTS;
+    if (result->incomplete.last_s != 0) { /* which fails `restic check` whatever the data is */
+        *newest_s = ((const ResticSnapshot *)snapshots->pdata[snapshots->len - 1])->time_s;
+        return restic_inventory_read_packs(inventory, parts_of(share), PARTS, error);
+    }
+    if (!check(run, inventory, share, error)) {
+        return false;
+    }
+    log_share(run, share);
     return true;
 }
 
@@ -230,36 +254,148 @@ recall_failure(const Run *run, const ResticEntry *entry, GError **error)
     return true;
 }
 
+/* Only reading all data can clear a failure, and that takes too long for every night. */
+static bool
+deserves_another_check(const Run *run, const ResticEntry *entry)
+{
+    g_autoptr(ResticRepository) repository = restic_repository_open(run->store, entry->text, NULL);
+    g_autoptr(GPtrArray) snapshots =
+        repository != NULL ? restic_repository_snapshots(repository, NULL) : NULL;
+
+    return snapshots != nullptr && snapshots->len > 0
+           && (run->options->full || is_small(snapshots)
+               || q_clock_wall_s() - entry->verification.read_s >= (int64_t)PARTS * DAY_S);
+}
+
+static bool
+record_result(Run *run, const ResticEntry *entry, const ResticVerification *result, GError **error)
+{
+    g_autoptr(GError) uncopied = nullptr;
+
+    if (!run->store->read_only
+        && !(result->failed ? entry->has_failure
+                                  || restic_catalog_record_failure(run->catalog, entry->text,
+                                                                   result->upid, &uncopied)
+                            : restic_catalog_clear_failure(run->catalog, entry, &uncopied))) {
+        restic_task_log(&run->log, RESTIC_WARNING, "cannot record the result in the catalog: %s",
+                        uncopied->message);
+    }
+    return restic_state_record_verification(run->options->cfs, run->store->id, entry->text, result,
+                                            error)
+           || q_prefix_error(
+               error, "cannot record that it is %s: ", result->failed ? "damaged" : "intact");
+}
+
+/* A verification usually runs unattended. */
+static void
+notify_damage(const Run *run, const ResticEntry *entry, const char *text)
+{
+    g_autofree char *title = g_strdup_printf("Backups of VM %u on storage %s are damaged",
+                                             entry->name.vmid, run->store->id);
+    g_autoptr(NotifyEvent) event =
+        notify_event_new("vzdump", cfs_client_node(run->options->cfs), NOTIFY_ERROR, title, text);
+    g_autoptr(GError) error = nullptr;
+
+    if (!notify_submit(event, &error)) {
+        restic_task_log(&run->log, RESTIC_WARNING, "cannot queue the notification: %s",
+                        error->message);
+    }
+}
+
+static bool
+report_incomplete(const Run *run, const ResticEntry *entry, ResticPeriod period, int64_t newest_s,
+                  GError **error)
+{
+    const ResticPeriod *known = &entry->verification.incomplete;
+    g_autofree char *first = restic_time_text(period.first_s);
+    g_autofree char *last = restic_time_text(period.last_s);
+    bool is_new = period.first_s < known->first_s || period.last_s > known->last_s;
+    g_autofree char *text = g_strdup_printf(
+        "'%s' is damaged: backups from %s to %s lack data; %s", entry->text, first, last,
+        period.last_s == newest_s ? "back the VM up again" : "delete them if you do not need them");
+
+    if (is_new) {
+        notify_damage(run, entry, text);
+    } else if (period.last_s != newest_s) {
+        restic_task_log(&run->log, RESTIC_WARNING, "%s", text);
+        return true;
+    }
+    return q_set_error(error, Q_ERROR_IO, "%s", text);
+}
+
 static bool
 verify_entry(Run *run, const ResticEntry *entry, GError **error)
 {
-    ResticVerification result = { .time_s = q_clock_wall_s(),
-                                  .count = entry->verification.count + !run->options->full };
-    g_autoptr(GError) cause = NULL, uncopied = NULL;
+    const ResticVerification *last = &entry->verification;
+    ResticVerification result = { .time_s = q_clock_wall_s(), .count = last->count };
+    g_autoptr(GError) cause = NULL;
+    int64_t newest_s = 0;
 
-    if (entry->verification.failed) {
+    if (last->failed && !deserves_another_check(run, entry)) {
         return recall_failure(run, entry, error);
     }
-    result.failed = !check_entry(run, entry, &cause);
-    if (result.failed && !restic_repository_is_lost(cause)) {
+    result.failed = !check_entry(run, entry, &result, &newest_s, &cause);
+    if (result.failed && cause->code != Q_ERROR_INVALID) {
         return q_propagate_error(error, &cause);
     }
+    result.read_s = result.failed && last->failed ? result.time_s : 0;
     g_strlcpy(result.upid, task_own_upid() != NULL ? task_own_upid() : "", sizeof result.upid);
-    if (result.failed && !run->store->read_only
-        && !restic_catalog_record_failure(run->catalog, entry->text, result.upid, &uncopied)) {
-        restic_task_log(&run->log, RESTIC_WARNING, "cannot record the failure in the catalog: %s",
-                        uncopied->message);
+    if (!record_result(run, entry, &result, error)) {
+        return false;
     }
-    if (!restic_state_record_verification(run->options->cfs, run->store->id, entry->text, &result,
-                                          error)) {
-        return q_prefix_error(
-            error, "cannot record that it is %s: ", result.failed ? "damaged" : "intact");
+    if (!result.failed) {
+        return result.incomplete.last_s == 0
+               || report_incomplete(run, entry, result.incomplete, newest_s, error);
     }
-    return !result.failed
-           || q_wrap_error(error, cause, Q_ERROR_IO,
-                           "'%s' is damaged, and the next backup of VM %u begins a new "
-                           "repository: %s",
-                           entry->text, entry->name.vmid, cause->message);
+    if (last->failed) {
+        return recall_failure(run, entry, error);
+    }
+    g_autofree char *text =
+        g_strdup_printf("'%s' is damaged, and the next backup of VM %u begins a new repository: %s",
+                        entry->text, entry->name.vmid, cause->message);
+    notify_damage(run, entry, text);
+    return q_wrap_error(error, cause, Q_ERROR_IO, "%s", text);
+}
+
+static bool
+check_catalog(Run *run, GError **error)
+{
+    g_autoptr(ResticLock) lock = nullptr;
+
+    if (!lock_if_writable(run, run->catalog->repository, &lock, error)) {
+        return false;
+    }
+    g_autoptr(ResticInventory) inventory =
+        restic_inventory_take(run->catalog->repository, lock, error);
+    if (inventory != nullptr && inventory->loss != nullptr) {
+        restic_task_log(&run->log, RESTIC_WARNING, "'" RESTIC_CATALOG "' had %s: check the storage",
+                        inventory->loss);
+    }
+    return inventory != nullptr && check(run, inventory, ALL_DATA, error);
+}
+
+/* Returns: the number of failures */
+static guint
+verify_entries(Run *run)
+{
+    const GPtrArray *entries = run->catalog->entries;
+    guint failures = 0;
+
+    for (guint i = 0; i < entries->len && !run->is_stopped; i++) {
+        const ResticEntry *entry = entries->pdata[i];
+        g_autoptr(GError) error = NULL;
+
+        if (run->options->vmid != 0 && run->options->vmid != entry->name.vmid) {
+            continue;
+        }
+        restic_task_log(&run->log, RESTIC_INFO, "repository %u of %u: '%s' (VM %u)", i + 1,
+                        entries->len, entry->text, entry->name.vmid);
+        if (!verify_entry(run, entry, &error)) {
+            restic_task_log(&run->log, RESTIC_INFO, "ERROR: %s", error->message);
+            failures++;
+        }
+    }
+    return failures;
 }
 
 static bool
@@ -283,90 +419,16 @@ restic_verify(const ResticUpkeep *upkeep, GError **error)
     if (!run_begin(&run, upkeep, error) || (upkeep->vmid != 0 && !has_vm(&run, error))) {
         return false;
     }
-    guint failures = visit_entries(&run, verify_entry);
-    if (upkeep->vmid == 0 && !run.is_stopped
-        && !check(&run, run.catalog->repository, "--read-data", &cause)) {
+    guint failures = verify_entries(&run);
+    if (upkeep->vmid == 0 && !run.is_stopped && !check_catalog(&run, &cause)) {
         restic_task_log(&run.log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s",
                         cause->message);
         failures++;
     }
-    return conclude(&run, "verification", failures, error);
-}
-
-/* ------------------------------------------------------------------ compaction */
-
-static bool
-compact_entry(Run *run, const ResticEntry *entry, GError **error)
-{
-    static const char *const thorough[] = { "prune", NULL };
-    static const char *const frugal[] = { "prune", "--max-repack-size=0", NULL };
-    g_autoptr(GError) cause = NULL;
-
-    if (entry->verification.failed && has_backups(run, entry)) {
-        restic_task_log(&run->log, RESTIC_INFO,
-                        "skipped: pruning a damaged repository could lose more of it");
-        return true;
+    if (run.is_stopped) {
+        return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
     }
-    g_autoptr(ResticRepository) repository =
-        restic_repository_open(run->store, entry->text, &cause);
-    if (repository == NULL) {
-        return entry->verification.failed || q_propagate_error(error, &cause);
-    }
-    if (!wait_until_idle(run, repository, error)) {
-        return false;
-    }
-    if (run->store->backend->sweep != NULL) {
-        run->store->backend->sweep(run->store->backend, entry->text);
-    }
-    if (run_restic(run, repository, thorough, &cause)) {
-        return true;
-    }
-    /* Repacking needs space, which a full storage lacks. */
-    if (cause->code != Q_ERROR_IO || run->is_stopped
-        || !run_restic(run, repository, frugal, NULL)) {
-        return q_propagate_error(error, &cause);
-    }
-    restic_task_log(&run->log, RESTIC_WARNING, "'%s': only unused packs were deleted: %s",
-                    entry->text, cause->message);
-    return true;
-}
-
-/* Only the archives of the configuration leave unused data there. Returns: the failures */
-static guint
-compact_catalog(Run *run)
-{
-    g_autoptr(GError) error = NULL;
-    g_autoptr(GPtrArray) archives =
-        run->is_stopped ? NULL : restic_archives_list(run->catalog, NULL, &error);
-
-    if (archives != NULL && archives->len > 0) {
-        compact_entry(run, &(ResticEntry){ run->catalog->repository->name }, &error);
-    }
-    if (error != NULL) {
-        restic_task_log(&run->log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s",
-                        error->message);
-    }
-    return error != NULL;
-}
-
-bool
-restic_compact(const ResticUpkeep *upkeep, GError **error)
-{
-    g_auto(Run) run = { 0 };
-
-    if (!run_begin(&run, upkeep, error) || !restic_store_check_deletable(run.store, error)) {
-        return false;
-    }
-    guint failures = visit_entries(&run, compact_entry);
-    failures += compact_catalog(&run);
-    if (failures > 0 && run.has_write_failure && run.store->location[0] == '/'
-        && !q_space_check(run.store->location, 1, 0, NULL)) {
-        restic_task_log(
-            &run.log, RESTIC_WARNING,
-            "a compaction writes a lock and an index before it deletes anything: free 100 MiB "
-            "on the file system of '%s', but none of the storage's files, and run it again",
-            run.store->location);
-    }
-    return conclude(&run, "compaction", failures, error)
-           && restic_state_record_compaction(upkeep->cfs, run.store->id, q_clock_wall_s(), error);
+    return failures == 0
+           || q_set_error(error, Q_ERROR_IO, "the verification of storage '%s' failed for %u %s",
+                          run.store->id, failures, failures == 1 ? "repository" : "repositories");
 }

@@ -2,8 +2,8 @@
 #include "base/section_config.h"
 #include "cfs/client/client.h"
 
-/* Verification and compaction: `restic check` and `restic prune` for each repository of a storage,
- * in a task. A repository that fails does not keep the others from their turn. */
+/* The verification of each repository of a storage, in a task. A repository that fails does not
+ * keep the others from their turn. compaction.h uses the same options. */
 
 #define RESTIC_COMPACT_PATH "/nodes/{node}/storage/{storage}/compact"
 #define RESTIC_COMPACT_TASK "compact"
@@ -18,11 +18,9 @@ typedef struct {
     gpointer data;
 } ResticUpkeep;
 
-/** restic_verify: records each result. A failed repository is never a parent again (B7). */
+/** restic_verify: repairs the index, and records each result. A failed repository takes no backup
+ *  until a verification of all its data has passed (B7). */
 [[nodiscard]] bool restic_verify(const ResticUpkeep *upkeep, GError **error);
-
-/** restic_compact: frees the data that no backup uses. */
-bool restic_compact(const ResticUpkeep *upkeep, GError **error);
 
 /** restic_compaction_schedule_start: a thread of quorate-schedd that starts the weekly tasks */
 void restic_compaction_schedule_start(const char *program);

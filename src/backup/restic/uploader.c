@@ -3,20 +3,26 @@
 
 struct ResticUploader {
     const ResticRepository *repository;
-    GPtrArray *lists; /* ResticIdSet: the chunks of the parent */
-    GMutex lock;      /* of all that follows; never held during I/O */
+    ResticLock *shared_lock;
+    const ResticInventory *inventory; /* (nullable) */
+    GPtrArray *lists;                 /* ResticIdSet: the chunks of the parent */
+    GMutex lock;                      /* of all that follows; never held during I/O */
     GHashTable *known[RESTIC_BLOB_TYPES];
     ResticPack *packs[RESTIC_BLOB_TYPES];
     ResticIndex index;
     uint64_t stored_bytes;
+    ResticId digest;
 };
 
 ResticUploader *
-restic_uploader_new(const ResticRepository *repository)
+restic_uploader_new(const ResticRepository *repository, ResticLock *lock,
+                    const ResticInventory *inventory)
 {
     ResticUploader *uploader = g_new0(ResticUploader, 1);
 
     uploader->repository = repository;
+    uploader->shared_lock = lock;
+    uploader->inventory = inventory;
     uploader->lists = g_ptr_array_new_with_free_func((GDestroyNotify)restic_id_set_free);
     g_mutex_init(&uploader->lock);
     for (int type = 0; type < RESTIC_BLOB_TYPES; type++) {
@@ -42,6 +48,9 @@ restic_uploader_free(ResticUploader *uploader)
 static bool
 learn(ResticUploader *uploader, ResticBlobType type, const ResticId *id)
 {
+    if (uploader->inventory != nullptr && restic_inventory_has(uploader->inventory, type, id)) {
+        return false;
+    }
     for (guint i = 0; type == RESTIC_DATA && i < uploader->lists->len; i++) {
         if (restic_id_set_has(uploader->lists->pdata[i], id)) {
             return false;
@@ -75,11 +84,24 @@ restic_uploader_forget_chunks(ResticUploader *uploader, const ResticId *ids)
 
 /* @json: (transfer full) (nullable) */
 static bool
-save_index(const ResticUploader *uploader, char *json, GError **error)
+save_index(ResticUploader *uploader, char *json, GError **error)
 {
+    const ResticRepository *repository = uploader->repository;
     g_autofree char *owned = json;
 
-    return json == NULL || restic_repository_save(uploader->repository, "index", json, NULL, error);
+    if (json == nullptr) {
+        return true;
+    }
+    g_autoptr(GBytes) file = restic_file_new(&repository->key, restic_nonce(), json);
+    ResticListed saved = { .size_bytes = (int64_t)g_bytes_get_size(file) };
+    /* Without the lock, a prune may have deleted the packs that this index names. */
+    if (!restic_lock_confirm(uploader->shared_lock, error)
+        || !restic_repository_save_file(repository, "index", file, &saved.id, error)) {
+        return false;
+    }
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&uploader->lock);
+    restic_files_add(&uploader->digest, &saved);
+    return true;
 }
 
 /* @full: (transfer full) (nullable) */
@@ -90,12 +112,13 @@ save_pack(ResticUploader *uploader, ResticPack *full, GError **error)
     ResticId id;
     size_t size = 0;
 
-    if (pack == NULL
+    if (pack == NULL || !restic_lock_confirm(uploader->shared_lock, error)
         || !restic_repository_save_pack(uploader->repository, pack, &id, &size, error)) {
         return pack == NULL;
     }
     g_mutex_lock(&uploader->lock);
     uploader->stored_bytes += size;
+    restic_files_add(&uploader->digest, &(ResticListed){ id, (int64_t)size });
     restic_index_add(&uploader->index, pack, &id);
     char *json =
         uploader->index.blobs >= RESTIC_INDEX_BLOBS ? restic_index_take(&uploader->index) : NULL;
@@ -154,4 +177,10 @@ uint64_t
 restic_uploader_stored_bytes(const ResticUploader *uploader)
 {
     return uploader->stored_bytes;
+}
+
+ResticId
+restic_uploader_digest(const ResticUploader *uploader)
+{
+    return uploader->digest;
 }

@@ -1,12 +1,15 @@
 #pragma once
 #include "storage/restic/core/tree.h"
-#include "storage/restic/repository.h"
+#include "storage/restic/inventory.h"
 
 /* Stores blobs that the repository does not have yet: it seals them, fills packs, and lists each
  * pack in an index once the pack is durable (B1). Any thread may call it. */
 typedef struct ResticUploader ResticUploader;
 
-ResticUploader *restic_uploader_new(const ResticRepository *repository);
+/** restic_uploader_new: it writes only while @lock holds (B5). @inventory: (nullable): the
+ *  repository has its blobs. All must outlive the uploader. */
+ResticUploader *restic_uploader_new(const ResticRepository *repository, ResticLock *lock,
+                                    const ResticInventory *inventory);
 void restic_uploader_free(ResticUploader *uploader);
 
 /** restic_uploader_know: the repository has this blob. @id: must outlive @uploader */
@@ -30,3 +33,4 @@ bool restic_uploader_add_tree(ResticUploader *uploader, GPtrArray *tree, ResticI
 bool restic_uploader_flush(ResticUploader *uploader, GError **error) Q_MUST_CHECK;
 
 uint64_t restic_uploader_stored_bytes(const ResticUploader *uploader); /* of its packs */
+ResticId restic_uploader_digest(const ResticUploader *uploader); /* of all files that it wrote */

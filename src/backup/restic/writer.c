@@ -3,6 +3,7 @@
 #include "backup/queue.h"
 #include "backup/restic/uploader.h"
 #include "storage/restic/core/manifest.h"
+#include "storage/restic/core/positions.h"
 
 enum { THREADS_MIN = 2, THREADS_MAX = 16, SPARE_CHUNKS = 2, LARGE_LIST_CHUNKS = 1 << 20 };
 
@@ -124,7 +125,8 @@ drain(ResticWriter *writer, GError **error)
 }
 
 ResticWriter *
-restic_writer_new(const ResticRepository *repository, const ResticParent *parent, const char *cache,
+restic_writer_new(const ResticRepository *repository, ResticLock *lock,
+                  const ResticInventory *inventory, const ResticParent *parent, const char *cache,
                   int threads)
 {
     ResticWriter *writer = g_new0(ResticWriter, 1);
@@ -134,7 +136,7 @@ restic_writer_new(const ResticRepository *repository, const ResticParent *parent
         .repository = repository,
         .parent = parent,
         .cache = cache,
-        .uploader = restic_uploader_new(repository),
+        .uploader = restic_uploader_new(repository, lock, inventory),
         .sealer = restic_sealer_new(&repository->key),
         .root = restic_tree_new(),
         .manifest = restic_manifest_new(),
@@ -145,7 +147,7 @@ restic_writer_new(const ResticRepository *repository, const ResticParent *parent
         .chunks = g_new0(Chunk, workers + SPARE_CHUNKS),
         .chunk_count = workers + SPARE_CHUNKS,
     };
-    if (parent != NULL) {
+    if (parent != NULL && inventory == nullptr) {
         know_parent(writer->uploader, parent);
     }
     for (size_t i = 0; i < writer->chunk_count; i++) {
@@ -383,11 +385,20 @@ finish_with_previous(ResticWriter *writer)
     }
 }
 
+static bool
+add_positions(ResticWriter *writer, GError **error)
+{
+    g_autofree char *name = g_strconcat(writer->disk->key, RESTIC_POSITIONS_SUFFIX, nullptr);
+    g_autofree char *text = restic_positions_text(writer->disk, writer->image->chunks);
+
+    return restic_writer_add_file(writer, name, text, error);
+}
+
 bool
 restic_writer_end_disk(ResticWriter *writer, GError **error)
 {
     g_assert(writer->offset == writer->disk->size_bytes);
-    if (!drain(writer, error) || !settle_zeros(writer, error)) {
+    if (!drain(writer, error) || !settle_zeros(writer, error) || !add_positions(writer, error)) {
         return false;
     }
     if (writer->previous != NULL) {
@@ -441,6 +452,7 @@ restic_writer_finish(ResticWriter *writer, const char *startup, ResticWritten *w
         return false;
     }
     writer->written.stored_bytes = restic_uploader_stored_bytes(writer->uploader);
+    writer->written.digest = restic_uploader_digest(writer->uploader);
     *written = writer->written;
     return true;
 }

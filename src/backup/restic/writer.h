@@ -13,11 +13,19 @@ typedef struct {
     uint64_t size_bytes;   /* of the disks */
     uint64_t data_bytes;   /* of their chunks that are not zero */
     uint64_t stored_bytes; /* that were uploaded */
+    ResticId digest;       /* of the files that were written: see restic_files_digest() */
 } ResticWritten;
 
-/** restic_writer_new: @parent: (nullable). All arguments must outlive the writer. It frees large
- *  chunk lists of @parent, which is then of no use to another writer. */
-ResticWriter *restic_writer_new(const ResticRepository *repository, const ResticParent *parent,
+/**
+ * restic_writer_new:
+ * @inventory: (nullable): what the repository has. Without it, that is all of @parent.
+ * @parent: (nullable)
+ *
+ * All arguments must outlive the writer. It frees large chunk lists of @parent, which is then of no
+ * use to another writer.
+ */
+ResticWriter *restic_writer_new(const ResticRepository *repository, ResticLock *lock,
+                                const ResticInventory *inventory, const ResticParent *parent,
                                 const char *cache, int threads);
 void restic_writer_free(ResticWriter *writer);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticWriter, restic_writer_free)
@@ -43,7 +51,8 @@ size_t restic_writer_unchanged_unit(const ResticWriter *writer);
 /** restic_writer_parent_unit: the same before the disk is begun. @parent: (nullable) */
 size_t restic_writer_parent_unit(const ResticParent *parent, const char *key, uint64_t size_bytes);
 
-/** restic_writer_add_unchanged: takes whole chunks from the parent, without reading them. */
+/** restic_writer_add_unchanged: takes whole chunks from the parent, without reading them. None of
+ *  them may be lost: see restic_parent_lacks(). */
 void restic_writer_add_unchanged(ResticWriter *writer, uint64_t length);
 
 bool restic_writer_end_disk(ResticWriter *writer, GError **error) Q_MUST_CHECK;

@@ -52,9 +52,7 @@ backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnaps
     backup->was_stopped = restic_snapshot_has_tag(snapshot, RESTIC_TAG_STOPPED);
     backup->period_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_PERIOD);
     backup->written_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_WRITTEN);
-    if (entry->verification.failed || entry->verification.time_s >= snapshot->time_s) {
-        backup->verification = entry->verification;
-    }
+    backup->verification = restic_verification_of(&entry->verification, snapshot->time_s);
     return backup;
 }
 

@@ -8,7 +8,8 @@
 #include "sys/wait.h"
 
 #define TAG_REPOSITORY "repository"
-#define TAG_FAILED "failed" /* the UPID of the verification */
+#define TAG_FAILED "failed"   /* the UPID of the verification */
+#define TAG_CLEARED "cleared" /* the ID of the last record of a failure that no longer counts */
 #define TAG_DESTROYED "destroyed"
 
 enum { INIT_MS = 60000, LOCK_WAIT_MS = 60000, LOCK_POLL_MS = 500, CREATE_TRIES = 3 };
@@ -60,10 +61,25 @@ compare_entries(gconstpointer a, gconstpointer b)
     return order != 0 ? order : (int)one->generation - (int)other->generation;
 }
 
+static bool
+is_cleared(const GPtrArray *records, const ResticSnapshot *failure)
+{
+    ResticIdText id = restic_id_text(&failure->id);
+
+    for (guint i = 0; i < records->len; i++) {
+        g_autofree char *cleared = restic_snapshot_tag(records->pdata[i], TAG_CLEARED);
+
+        if (g_strcmp0(cleared, id.text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* @entries: name -> ResticEntry */
 static void
 read_record(ResticCatalog *catalog, GHashTable *entries, JsonObject *state,
-            const ResticSnapshot *record)
+            const GPtrArray *records, const ResticSnapshot *record)
 {
     g_autofree char *text = restic_snapshot_tag(record, TAG_REPOSITORY);
     g_autofree char *failed = restic_snapshot_tag(record, TAG_FAILED);
@@ -80,6 +96,11 @@ read_record(ResticCatalog *catalog, GHashTable *entries, JsonObject *state,
         g_ptr_array_add(catalog->entries, entry);
     }
     if (failed != NULL) {
+        entry->verification = restic_state_verification(state, text);
+        entry->failure = record->id;
+        entry->has_failure = !is_cleared(records, record);
+    }
+    if (failed != NULL && entry->has_failure && !entry->verification.failed) {
         entry->verification.failed = true;
         g_strlcpy(entry->verification.upid, failed, sizeof entry->verification.upid);
     }
@@ -115,7 +136,7 @@ restic_catalog_open(ResticStore *store, GError **error)
         return NULL;
     }
     for (guint i = 0; i < records->len; i++) {
-        read_record(catalog, entries, state, records->pdata[i]);
+        read_record(catalog, entries, state, records, records->pdata[i]);
     }
     g_ptr_array_sort(catalog->entries, compare_entries);
     return g_steal_pointer(&catalog);
@@ -231,6 +252,14 @@ restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, co
 }
 
 bool
+restic_catalog_clear_failure(ResticCatalog *catalog, const ResticEntry *entry, GError **error)
+{
+    return !entry->has_failure
+           || add_record(catalog, entry->text, TAG_CLEARED, restic_id_text(&entry->failure).text,
+                         error);
+}
+
+bool
 restic_catalog_record_destroyed(ResticCatalog *catalog, const char *repository, int64_t time_s,
                                 GError **error)
 {
@@ -271,6 +300,28 @@ add_repository(ResticCatalog *catalog, ResticName name, GError **error)
     }
 }
 
+/* Every file of a directory whose file system is not mounted is missing. */
+ResticRepository *
+restic_catalog_open_repository(ResticStore *store, const char *name, GError **error)
+{
+    for (bool is_last = false;; is_last = true) {
+        g_autoptr(GError) cause = nullptr, outage = nullptr;
+        ResticRepository *repository = restic_repository_open(store, name, &cause);
+
+        if (repository != nullptr) {
+            return repository;
+        }
+        if (restic_repository_is_lost(cause) && !restic_catalog_check_present(store, &outage)) {
+            q_wrap_error(error, outage, Q_ERROR_IO, "%s", outage->message);
+            return nullptr;
+        }
+        if (is_last || !restic_repository_is_lost(cause)) {
+            q_propagate_error(error, &cause);
+            return nullptr;
+        }
+    }
+}
+
 ResticRepository *
 restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **error)
 {
@@ -280,7 +331,7 @@ restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **
     if (newest != NULL && !newest->verification.failed) {
         g_autoptr(GError) cause = NULL;
         ResticRepository *present =
-            restic_repository_open(catalog->repository->store, newest->text, &cause);
+            restic_catalog_open_repository(catalog->repository->store, newest->text, &cause);
 
         if (present != NULL || !restic_repository_is_lost(cause)) {
             if (present == NULL) {

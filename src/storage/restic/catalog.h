@@ -12,6 +12,8 @@ typedef struct {
     ResticName name;
     ResticVerification verification;
     int64_t destroyed_s; /* when its cluster found the VM destroyed; 0: it has not */
+    bool has_failure;    /* the catalog has a record of a failure that is not cleared */
+    ResticId failure;    /* that record */
 } ResticEntry;
 
 typedef struct {
@@ -35,6 +37,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticCatalog, restic_catalog_free)
 /** restic_catalog_newest: (nullable): the last repository of @series */
 const ResticEntry *restic_catalog_newest(const ResticCatalog *catalog, const char *series);
 
+/** restic_catalog_open_repository: as restic_repository_open(), but the repository counts as lost
+ *  only if it cannot be opened while the storage is present. */
+ResticRepository *restic_catalog_open_repository(ResticStore *store, const char *name,
+                                                 GError **error);
+
 /** restic_catalog_target: the repository for the next backup of the VM whose first one is @first.
  *  It is a new one if the last has failed verification or is lost (B7). */
 ResticRepository *restic_catalog_target(ResticCatalog *catalog, const ResticName *first,
@@ -45,6 +52,9 @@ ResticLock *restic_catalog_lock(const ResticCatalog *catalog, GError **error);
 
 bool restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
                                    GError **error);
+
+/** restic_catalog_clear_failure: of @entry. A failure that was recorded later stays. */
+bool restic_catalog_clear_failure(ResticCatalog *catalog, const ResticEntry *entry, GError **error);
 
 /** restic_catalog_record_destroyed: @time_s: 0 withdraws the record */
 bool restic_catalog_record_destroyed(ResticCatalog *catalog, const char *repository, int64_t time_s,

@@ -13,6 +13,7 @@ struct ResticLock {
     const ResticRepository *repository;
     ResticLockInfo info;
     ResticId id;
+    GRWLock renewal; /* held for writing while @id and @info change */
     GThread *renewer;
     GAsyncQueue *stop;
 };
@@ -194,9 +195,11 @@ renew(ResticLock *lock)
     }
     obsolete = id;
     if (restic_lock_check(lock->repository, &lock->id, NULL)) {
+        g_rw_lock_writer_lock(&lock->renewal);
         obsolete = lock->id;
         lock->id = id;
-        lock->info = info;
+        lock->info.time_s = info.time_s;
+        g_rw_lock_writer_unlock(&lock->renewal);
     }
     restic_repository_remove(lock->repository, "locks", &obsolete, NULL);
 }
@@ -234,9 +237,38 @@ restic_lock_take(const ResticRepository *repository, pid_t holder, GError **erro
         return NULL;
     }
     ResticLock *taken = g_memdup2(&lock, sizeof lock);
+    g_rw_lock_init(&taken->renewal);
     taken->stop = g_async_queue_new();
     taken->renewer = g_thread_new("restic-lock", keep_renewed, taken);
     return taken;
+}
+
+bool
+restic_lock_confirm(ResticLock *lock, GError **error)
+{
+    g_autoptr(GRWLockReaderLocker) locker = g_rw_lock_reader_locker_new(&lock->renewal);
+
+    return restic_lock_check(lock->repository, &lock->id, error);
+}
+
+/* Stale locks were removed when @lock was taken. */
+bool
+restic_lock_is_alone(const ResticLock *lock, bool *is_alone, GError **error)
+{
+    g_autoptr(GArray) ids = restic_repository_list(lock->repository, "locks", error);
+
+    *is_alone = ids != nullptr;
+    for (guint i = 0; *is_alone && i < ids->len; i++) {
+        const ResticId *id = &g_array_index(ids, ResticId, i);
+        g_autoptr(GError) cause = nullptr;
+        ResticLockInfo other;
+
+        /* A power cut can leave an empty lock, which nothing renews or removes. */
+        *is_alone = load_lock(lock->repository, id, &other, &cause)
+                        ? is_of_this_host(&other) && other.pid == lock->info.pid
+                        : cause->code == Q_ERROR_INVALID;
+    }
+    return ids != nullptr;
 }
 
 /* Returns: the ID of its file */
@@ -246,6 +278,7 @@ stop_and_free(ResticLock *lock)
     g_async_queue_push(lock->stop, lock);
     g_thread_join(lock->renewer);
     g_async_queue_unref(lock->stop);
+    g_rw_lock_clear(&lock->renewal);
     ResticId id = lock->id;
     g_free(lock);
     return id;

@@ -17,6 +17,13 @@ ResticLock *restic_lock_take(const ResticRepository *repository, pid_t holder, G
 void restic_lock_release(ResticLock *lock); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticLock, restic_lock_release)
 
+/** restic_lock_confirm: call it before each write. For any thread. Errors: as restic_lock_check()
+ */
+[[nodiscard]] bool restic_lock_confirm(ResticLock *lock, GError **error);
+
+/** restic_lock_is_alone: @is_alone: (out): the repository has no lock of another holder */
+[[nodiscard]] bool restic_lock_is_alone(const ResticLock *lock, bool *is_alone, GError **error);
+
 /** restic_lock_hand_over: frees @lock and keeps its file, for another process of the same holder.
  *  @id: (out): of that file. Errors: as restic_lock_check() */
 bool restic_lock_hand_over(ResticLock *lock, ResticId *id, GError **error);

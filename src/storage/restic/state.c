@@ -6,6 +6,7 @@
 
 #define DIRECTORY "priv/restic"
 #define DUE "compaction-due"
+#define INCOMPLETE "incomplete:" /* and a repository; older nodes overwrite its own member */
 
 enum { STATE_MAX_BYTES = 4 << 20, RETRY_S = 24 * 3600, COMPACTION_PERIOD_S = 7 * 24 * 3600 };
 
@@ -43,15 +44,53 @@ ResticVerification
 restic_state_verification(JsonObject *state, const char *repository)
 {
     JsonObject *row = q_json_object(state, repository);
+    g_autofree char *name = g_strconcat(INCOMPLETE, repository, nullptr);
+    JsonObject *period = q_json_object(state, name);
     ResticVerification verification = { 0 };
 
+    if (period != nullptr) {
+        verification.incomplete =
+            (ResticPeriod){ q_json_int(period, "first", 0), q_json_int(period, "last", 0) };
+    }
     if (row != NULL) {
         verification.failed = q_json_bool(row, "failed", false);
         verification.time_s = q_json_int(row, "time", 0);
         verification.count = MAX(q_json_int(row, "count", 0), 0);
+        verification.read_s = q_json_int(row, "read", 0);
         g_strlcpy(verification.upid, q_json_string(row, "upid", ""), sizeof verification.upid);
     }
     return verification;
+}
+
+ResticVerification
+restic_verification_of(const ResticVerification *repository, int64_t time_s)
+{
+    ResticVerification own = *repository;
+
+    own.failed |= own.incomplete.last_s != 0 && time_s >= own.incomplete.first_s
+                  && time_s <= own.incomplete.last_s;
+    return own.failed || own.time_s >= time_s ? own : (ResticVerification){};
+}
+
+static void
+append_damage(JsonObject *state, const char *name, JsonNode *value, gpointer text)
+{
+    JsonObject *row = q_json_object(state, name);
+
+    if (row != nullptr
+        && (g_str_has_prefix(name, INCOMPLETE) || q_json_bool(row, "failed", false))) {
+        g_string_append_printf(text, "%s %" G_GINT64_FORMAT " %" G_GINT64_FORMAT "\n", name,
+                               q_json_int(row, "first", 0), q_json_int(row, "last", 0));
+    }
+}
+
+char *
+restic_state_damage_text(JsonObject *state)
+{
+    GString *text = g_string_new(nullptr);
+
+    json_object_foreach_member(state, append_damage, text);
+    return g_string_free(text, FALSE);
 }
 
 typedef struct {
@@ -65,9 +104,7 @@ set_member(const char *text, gpointer data, GError **error)
     const Member *member = data;
     g_autoptr(JsonObject) state = parse(text);
 
-    if (!restic_state_verification(state, member->name).failed) {
-        json_object_set_member(state, member->name, json_node_copy(member->value));
-    }
+    json_object_set_member(state, member->name, json_node_copy(member->value));
     return q_json_object_text(state, Q_JSON_COMPACT);
 }
 
@@ -123,7 +160,20 @@ restic_state_record_verification(CfsClient *cfs, const char *storage, const char
     json_object_set_boolean_member(row, "failed", verification->failed);
     json_object_set_int_member(row, "time", verification->time_s);
     json_object_set_int_member(row, "count", verification->count);
+    json_object_set_int_member(row, "read", verification->read_s);
     return restic_state_store(cfs, storage, repository, q_json_node_object(row), error);
+}
+
+bool
+restic_state_record_incomplete(CfsClient *cfs, const char *storage, const char *repository,
+                               ResticPeriod period, GError **error)
+{
+    g_autofree char *name = g_strconcat(INCOMPLETE, repository, nullptr);
+    JsonObject *row = json_object_new();
+
+    json_object_set_int_member(row, "first", period.first_s);
+    json_object_set_int_member(row, "last", period.last_s);
+    return restic_state_store(cfs, storage, name, q_json_node_object(row), error);
 }
 
 bool

@@ -1,14 +1,20 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "storage/restic/core/comparison.h"
 
 /* What the cluster records of a storage in /etc/pve/priv/restic/ID.json: the last verification of
  * each repository, when the next compaction is due, and what concerns a second site. */
 
 typedef struct {
-    bool failed;
+    bool failed;    /* the repository takes no further backup (B7) */
     int64_t time_s; /* when it began; 0: never verified */
     int64_t count;  /* of verifications so far, which selects the part of the data */
+    int64_t read_s; /* when a later verification confirmed the failure; 0: none has */
     char upid[256];
+
+    /* The backups that may lack data, in a repository that still takes backups. It ends at 0 if
+     * there is none, and begins at 0 until a verification has found the oldest one. */
+    ResticPeriod incomplete;
 } ResticVerification;
 
 char *restic_state_path(const char *storage); /* (transfer full): below /etc/pve */
@@ -26,7 +32,16 @@ bool restic_state_claim(CfsClient *cfs, const char *storage, const char *name, i
 
 ResticVerification restic_state_verification(JsonObject *state, const char *repository);
 
-/** restic_state_record_verification: a failure is never overwritten. */
+/** restic_verification_of: as it applies to the repository's backup of @time_s */
+ResticVerification restic_verification_of(const ResticVerification *repository, int64_t time_s);
+
+/** restic_state_damage_text: (transfer full): changes when damage is recorded or cleared */
+char *restic_state_damage_text(JsonObject *state);
+
+bool restic_state_record_incomplete(CfsClient *cfs, const char *storage, const char *repository,
+                                    ResticPeriod period, GError **error) Q_MUST_CHECK;
+
+/** restic_state_record_verification: all but @incomplete */
 bool restic_state_record_verification(CfsClient *cfs, const char *storage, const char *repository,
                                       const ResticVerification *verification,
                                       GError **error) Q_MUST_CHECK;

@@ -1,5 +1,6 @@
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "backup/restic/uploader.h"
 #include "backup/restic/writer.h"
 #include "storage/restic/core/manifest.h"
@@ -17,9 +18,9 @@
 #define DISK_BYTES (UINT64_C(4) << 40)
 
 static ResticId
-fill(const ResticRepository *repository, const char *cache, GError **error)
+fill(const ResticRepository *repository, ResticLock *lock, const char *cache, GError **error)
 {
-    ResticUploader *uploader = restic_uploader_new(repository);
+    ResticUploader *uploader = restic_uploader_new(repository, lock, nullptr);
     g_autoptr(ResticSealer) sealer = restic_sealer_new(&repository->key);
     g_autoptr(GPtrArray) disk = restic_tree_new(), root = restic_tree_new();
     ResticNode *image = restic_tree_add_file(disk, RESTIC_DISK_NAME, DISK_BYTES,
@@ -43,16 +44,17 @@ fill(const ResticRepository *repository, const char *cache, GError **error)
 
 /* As the helper does it: the steps "prepare" and "write" each load the parent. */
 static ResticId
-write_next(const ResticRepository *repository, const char *cache, GError **error)
+write_next(const ResticRepository *repository, ResticLock *lock, const char *cache, GError **error)
 {
     g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(repository, error);
     const ResticSnapshot *last = snapshots->pdata[snapshots->len - 1];
     ResticWritten written;
     size_t room = 0;
 
-    restic_parent_free(restic_parent_load(repository, cache, &last->tree, error));
-    g_autoptr(ResticParent) parent = restic_parent_load(repository, cache, &last->tree, error);
-    g_autoptr(ResticWriter) writer = restic_writer_new(repository, parent, cache, 0);
+    restic_parent_free(restic_parent_load(repository, nullptr, cache, &last->tree, error));
+    g_autoptr(ResticParent) parent =
+        restic_parent_load(repository, nullptr, cache, &last->tree, error);
+    g_autoptr(ResticWriter) writer = restic_writer_new(repository, lock, nullptr, parent, cache, 0);
     g_assert_true(parent != NULL && restic_writer_begin_disk(writer, "scsi0", DISK_BYTES, error));
     uint8_t *chunk = restic_writer_buffer(writer, &room);
     restic_random(chunk, room);
@@ -85,7 +87,10 @@ main(int argc, char **argv)
                                  .config.polynomial = "25b468838dcb75" };
     g_autoptr(ResticRepository) repository = restic_repository_create(&catalog, "vm", &error);
     g_assert_no_error(error);
-    ResticId tree = (strcmp(argv[2], "fill") == 0 ? fill : write_next)(repository, cache, &error);
+    g_autoptr(ResticLock) lock = restic_lock_take(repository, getpid(), &error);
+    g_assert_no_error(error);
+    ResticId tree =
+        (strcmp(argv[2], "fill") == 0 ? fill : write_next)(repository, lock, cache, &error);
     g_autoptr(ResticSnapshot) snapshot = restic_snapshot_new(&tree, q_clock_wall_s(), "vm");
     return restic_repository_save_snapshot(repository, snapshot, &error) ? 0 : 1;
 }

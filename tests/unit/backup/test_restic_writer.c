@@ -5,6 +5,7 @@
 #include <utime.h>
 #include "backup/restic/writer.h"
 #include "storage/restic/command.h"
+#include "storage/restic/completeness.h"
 #include "storage/restic/core/lock.h"
 #include "storage/restic/core/name.h"
 #include "storage/restic/shared_lock.h"
@@ -22,6 +23,7 @@ typedef struct {
     ResticRepository *repository;
     uint8_t *disk;
     int64_t time_s;
+    bool takes_inventory; /* a backup does not trust its parent */
 } Fixture;
 
 static void
@@ -49,6 +51,7 @@ set_up(Fixture *fixture, gconstpointer data)
     fixture->store = restic_store_open(q_section_config_find(config, "vault"), secrets, &error);
     g_assert_no_error(error);
     g_clear_pointer(&fixture->store->key_cache, g_free);
+    g_clear_pointer(&fixture->store->file_cache, g_free);
     g_free(fixture->store->started_pids);
     fixture->store->started_pids = g_build_filename(fixture->directory, "pids", NULL);
     fixture->catalog = (ResticRepository){ .store = fixture->store,
@@ -123,13 +126,18 @@ static ResticWritten
 back_up(Fixture *fixture, const ResticId *parent_tree, int changed)
 {
     g_autoptr(GError) error = NULL;
-    g_autoptr(ResticParent) parent =
-        parent_tree != NULL
-            ? restic_parent_load(fixture->repository, fixture->cache, parent_tree, &error)
-            : NULL;
+    g_autoptr(ResticLock) lock = restic_lock_take(fixture->repository, getpid(), NULL);
+    g_autoptr(ResticInventory) inventory =
+        fixture->takes_inventory ? restic_inventory_take(fixture->repository, lock, &error)
+                                 : nullptr;
+    g_assert_no_error(error);
+    g_autoptr(ResticParent) parent = parent_tree != NULL
+                                         ? restic_parent_load(fixture->repository, inventory,
+                                                              fixture->cache, parent_tree, &error)
+                                         : NULL;
     g_assert_no_error(error);
     g_autoptr(ResticWriter) writer =
-        restic_writer_new(fixture->repository, parent, fixture->cache, 3);
+        restic_writer_new(fixture->repository, lock, inventory, parent, fixture->cache, 3);
     ResticWritten written;
 
     g_assert_true(restic_writer_begin_disk(writer, "scsi0", DISK_BYTES, NULL));
@@ -192,16 +200,17 @@ test_cache_is_checked(Fixture *fixture, gconstpointer data)
     restic_tree_cache_store(fixture->repository, fixture->cache, &(ResticId){ { 2 } }, other);
     g_assert_cmpint(rename(from, to), ==, 0);
     g_assert_cmpuint(back_up(fixture, &first.tree, -1).stored_bytes, ==, 0);
-    g_assert_null(
-        restic_parent_load(fixture->repository, fixture->cache, &(ResticId){ { 1 } }, NULL));
+    g_assert_null(restic_parent_load(fixture->repository, nullptr, fixture->cache,
+                                     &(ResticId){ { 1 } }, NULL));
 }
 
 static void
 test_failed_upload(Fixture *fixture, gconstpointer data)
 {
     g_autofree char *packs = g_build_filename(fixture->directory, "vm", "data", NULL);
+    g_autoptr(ResticLock) lock = restic_lock_take(fixture->repository, getpid(), NULL);
     g_autoptr(ResticWriter) writer =
-        restic_writer_new(fixture->repository, NULL, fixture->cache, 2);
+        restic_writer_new(fixture->repository, lock, nullptr, NULL, fixture->cache, 2);
     g_autoptr(GError) error = NULL;
     size_t room = 0;
 
@@ -214,6 +223,157 @@ test_failed_upload(Fixture *fixture, gconstpointer data)
     g_assert_false(error == NULL && restic_writer_end_disk(writer, &error));
     g_autoptr(GArray) indexes = restic_repository_list(fixture->repository, "index", NULL);
     g_assert_cmpuint(indexes->len, ==, 0);
+}
+
+/* Returns: (transfer full): the path of the largest file of @type */
+static char *
+largest_file(const Fixture *fixture, const char *type, int64_t *size_bytes)
+{
+    g_autoptr(GArray) files = restic_repository_list_sizes(fixture->repository, type, nullptr);
+    const ResticListed *largest = &g_array_index(files, ResticListed, 0);
+
+    for (guint i = 1; i < files->len; i++) {
+        const ResticListed *file = &g_array_index(files, ResticListed, i);
+
+        largest = file->size_bytes > largest->size_bytes ? file : largest;
+    }
+    ResticIdText name = restic_id_text(&largest->id);
+    g_autofree char *prefix = g_strndup(name.text, strcmp(type, "data") == 0 ? 2 : 0);
+    *size_bytes = largest->size_bytes;
+    return g_build_filename(fixture->directory, "vm", type, prefix, name.text, nullptr);
+}
+
+/* @percent: of the file remains; -1 deletes it */
+static void
+damage_largest(const Fixture *fixture, const char *type, int percent)
+{
+    int64_t size = 0;
+    g_autofree char *path = largest_file(fixture, type, &size);
+
+    g_assert_cmpint(percent < 0 ? unlink(path) : truncate(path, size * percent / 100), ==, 0);
+}
+
+static void
+test_lost_files(Fixture *fixture, gconstpointer data)
+{
+    static const struct {
+        const char *type;
+        int percent;
+        uint64_t uploaded_mib;
+    } cases[] = { { "data", -1, 4 }, { "data", 0, 4 },   { "data", 60, 2 },    { "index", -1, 0 },
+                  { "index", 0, 0 }, { "index", 50, 0 }, { "snapshots", 0, 0 } };
+
+    fill_randomly(fixture->disk, 4 * MIB);
+    ResticId tree = back_up(fixture, nullptr, -1).tree;
+    fixture->takes_inventory = true;
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s, %d %%", cases[i].type, cases[i].percent);
+        damage_largest(fixture, cases[i].type, cases[i].percent);
+        g_assert_cmpuint(back_up(fixture, &tree, -1).stored_bytes / MIB, ==, cases[i].uploaded_mib);
+        g_assert_true(restic(fixture, "check --no-lock"));
+    }
+    g_assert_true(restic(fixture, "prune"));
+    assert_restic_reads_disk(fixture);
+}
+
+static ResticPeriod
+find_incomplete(const Fixture *fixture, ResticLock *lock, bool is_sound)
+{
+    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(fixture->repository, nullptr);
+    g_autoptr(ResticInventory) inventory =
+        restic_inventory_take(fixture->repository, lock, nullptr);
+    ResticPeriod period = {};
+
+    g_assert_cmpint(restic_inventory_check_sound(inventory, nullptr), ==, is_sound);
+    g_assert_true(
+        restic_find_incomplete(inventory, snapshots, RESTIC_EXAMINE_ALL, &period, nullptr));
+    return period;
+}
+
+static ResticId plant_lock(const Fixture *fixture, int age_min, bool exclusive);
+
+static void
+test_repair_needs_the_right(Fixture *fixture, gconstpointer data)
+{
+    const ResticRepository *repository = fixture->repository;
+    int64_t size = 0, second_s = fixture->time_s + 1;
+
+    fill_randomly(fixture->disk, MIB);
+    ResticId tree = back_up(fixture, nullptr, -1).tree;
+    fill_randomly(fixture->disk, 2 * MIB);
+    back_up(fixture, &tree, -1);
+    g_autofree char *pack = largest_file(fixture, "data", &size);
+    g_autofree char *aside = g_build_filename(fixture->directory, "aside", nullptr);
+    g_autoptr(ResticLock) lock = restic_lock_take(repository, getpid(), nullptr);
+    g_assert_cmpint(rename(pack, aside), ==, 0);
+
+    g_assert_cmpint(find_incomplete(fixture, nullptr, false).first_s, ==, second_s);
+    fixture->store->append_only = true;
+    find_incomplete(fixture, lock, false);
+    fixture->store->append_only = false;
+    ResticId other = plant_lock(fixture, 0, false);
+    find_incomplete(fixture, lock, false);
+    g_assert_true(restic_repository_remove(repository, "locks", &other, nullptr));
+    g_assert_cmpint(find_incomplete(fixture, lock, true).first_s, ==, second_s);
+
+    g_assert_cmpint(rename(aside, pack), ==, 0);
+    g_assert_cmpint(find_incomplete(fixture, lock, true).last_s, ==, 0);
+    assert_restic_reads_disk(fixture);
+
+    /* A file system that is not mounted has lost nothing. */
+    g_autofree char *root = g_build_filename(fixture->directory, "vm", nullptr);
+    g_autoptr(GError) error = nullptr;
+    g_assert_cmpint(rename(root, aside), ==, 0);
+    g_assert_null(restic_inventory_take(repository, lock, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_IO);
+    g_assert_cmpint(rename(aside, root), ==, 0);
+}
+
+static void
+test_digest(Fixture *fixture, gconstpointer data)
+{
+    ResticId listed;
+    bool are_unchanged = false;
+
+    fill_randomly(fixture->disk, MIB);
+    ResticWritten written = back_up(fixture, nullptr, -1);
+    g_autoptr(ResticSnapshot) snapshot = restic_snapshot_new(&written.tree, 1, "vm");
+    restic_files_tag(snapshot, &written.digest);
+    for (int round = 0; round < 2; round++) {
+        g_assert_true(restic_files_are_unchanged(fixture->repository, snapshot, &listed,
+                                                 &are_unchanged, nullptr));
+        g_assert_cmpint(are_unchanged, ==, round == 0);
+        damage_largest(fixture, "data", 99);
+    }
+}
+
+/* The first pack is stored. Then the lock is removed, as by `restic unlock --remove-all`. */
+static void
+test_resume_after_lost_lock(Fixture *fixture, gconstpointer data)
+{
+    ResticLock *lock = restic_lock_take(fixture->repository, getpid(), nullptr);
+    ResticWriter *writer =
+        restic_writer_new(fixture->repository, lock, nullptr, nullptr, fixture->cache, 2);
+    g_autoptr(GError) error = nullptr;
+    ResticWritten written;
+
+    fill_randomly(fixture->disk, 34 * MIB);
+    g_assert_true(restic_writer_begin_disk(writer, "scsi0", DISK_BYTES, nullptr));
+    add_range(writer, fixture->disk, 0, DISK_BYTES);
+    g_assert_true(restic_writer_end_disk(writer, nullptr));
+    restic_lock_remove_own(fixture->repository, getpid());
+    g_assert_false(restic_writer_finish(writer, nullptr, &written, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_CONFLICT);
+    restic_writer_free(writer);
+    restic_lock_release(lock);
+    g_autoptr(GArray) indexes = restic_repository_list(fixture->repository, "index", nullptr);
+    g_autoptr(GArray) packs = restic_repository_list(fixture->repository, "data", nullptr);
+    g_assert_cmpuint(indexes->len, ==, 0);
+    g_assert_cmpuint(packs->len, ==, 1);
+
+    fixture->takes_inventory = true;
+    g_assert_cmpuint(back_up(fixture, nullptr, -1).stored_bytes / MIB, ==, 2);
+    assert_restic_reads_disk(fixture);
 }
 
 static void
@@ -358,6 +518,12 @@ main(int argc, char **argv)
     g_test_add("/restic/cache-is-checked", Fixture, NULL, set_up, test_cache_is_checked, tear_down);
     g_test_add("/restic/failed-upload", Fixture, NULL, set_up, test_failed_upload, tear_down);
     g_test_add("/restic/interrupted-creation", Fixture, NULL, set_up, test_interrupted_creation,
+               tear_down);
+    g_test_add("/restic/lost-files", Fixture, NULL, set_up, test_lost_files, tear_down);
+    g_test_add("/restic/repair-needs-the-right", Fixture, NULL, set_up, test_repair_needs_the_right,
+               tear_down);
+    g_test_add("/restic/digest", Fixture, NULL, set_up, test_digest, tear_down);
+    g_test_add("/restic/resume-after-lost-lock", Fixture, NULL, set_up, test_resume_after_lost_lock,
                tear_down);
     g_test_add("/restic/locks", Fixture, NULL, set_up, test_locks, tear_down);
     g_test_add("/restic/lock-of-slow-clock", Fixture, NULL, set_up, test_lock_of_slow_clock,

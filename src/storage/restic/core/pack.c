@@ -101,29 +101,42 @@ restic_pack_finish(ResticPack *pack, const ResticKey *key, ResticNonce nonce)
 }
 
 void
+restic_index_begin_pack(ResticIndex *index, const ResticId *id)
+{
+    index->packs =
+        index->packs != NULL ? g_string_append(index->packs, "]},") : g_string_new("{\"packs\":[");
+    g_string_append_printf(index->packs, "{\"id\":\"%s\",\"blobs\":[", restic_id_text(id).text);
+}
+
+void
+restic_index_add_blob(ResticIndex *index, ResticBlobType type, const ResticBlob *blob,
+                      uint64_t offset)
+{
+    GString *text = index->packs;
+
+    g_string_append_printf(
+        text, "%s{\"id\":\"%s\",\"type\":\"%s\",\"offset\":%" G_GUINT64_FORMAT ",\"length\":%u",
+        text->str[text->len - 1] != '[' ? "," : "", restic_id_text(&blob->id).text,
+        type == RESTIC_TREE ? "tree" : "data", offset, blob->sealed_bytes);
+    if (blob->plain_bytes != 0) {
+        g_string_append_printf(text, ",\"uncompressed_length\":%u", blob->plain_bytes);
+    }
+    g_string_append_c(text, '}');
+    index->blobs++;
+}
+
+void
 restic_index_add(ResticIndex *index, const ResticPack *pack, const ResticId *id)
 {
     uint64_t offset = 0;
 
-    index->packs =
-        index->packs != NULL ? g_string_append_c(index->packs, ',') : g_string_new("{\"packs\":[");
-    g_string_append_printf(index->packs, "{\"id\":\"%s\",\"blobs\":[", restic_id_text(id).text);
+    restic_index_begin_pack(index, id);
     for (guint i = 0; i < pack->blobs->len; i++) {
         const ResticBlob *blob = &g_array_index(pack->blobs, ResticBlob, i);
 
-        g_string_append_printf(
-            index->packs,
-            "%s{\"id\":\"%s\",\"type\":\"%s\",\"offset\":%" G_GUINT64_FORMAT ",\"length\":%u",
-            i > 0 ? "," : "", restic_id_text(&blob->id).text,
-            pack->type == RESTIC_TREE ? "tree" : "data", offset, blob->sealed_bytes);
-        if (blob->plain_bytes != 0) {
-            g_string_append_printf(index->packs, ",\"uncompressed_length\":%u", blob->plain_bytes);
-        }
-        g_string_append_c(index->packs, '}');
+        restic_index_add_blob(index, pack->type, blob, offset);
         offset += blob->sealed_bytes;
     }
-    g_string_append(index->packs, "]}");
-    index->blobs += pack->blobs->len;
 }
 
 char *
@@ -132,5 +145,5 @@ restic_index_take(ResticIndex *index)
     GString *text = g_steal_pointer(&index->packs);
 
     index->blobs = 0;
-    return text != NULL ? g_string_free(g_string_append(text, "]}\n"), FALSE) : NULL;
+    return text != NULL ? g_string_free(g_string_append(text, "]}]}\n"), FALSE) : NULL;
 }

@@ -36,5 +36,10 @@ typedef struct {
 /** restic_index_add: @id: of the pack's file, which must be durable */
 void restic_index_add(ResticIndex *index, const ResticPack *pack, const ResticId *id);
 
+/* The same in steps. A pack has at least one blob. */
+void restic_index_begin_pack(ResticIndex *index, const ResticId *id);
+void restic_index_add_blob(ResticIndex *index, ResticBlobType type, const ResticBlob *blob,
+                           uint64_t offset);
+
 /** restic_index_take: empties @index. Returns: (transfer full) (nullable): its JSON, if any */
 char *restic_index_take(ResticIndex *index);
