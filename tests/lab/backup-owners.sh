@@ -75,6 +75,8 @@ done
 is "$log" "*No space left*compacting the storage*Finished Backup*exit 0" "a backup that meets a full storage compacts it, and continues"
 dumps "$(repository $small/vault 101)" virtio0 "$disk" raw; ok "it has the disk"
 n sh -c 'dd if=/dev/zero of="$0" bs=64k status=none 2> /dev/null' $small/other
+is_full() { n pvesh get /nodes/node1/storage/small/status --output-format json | holds '.avail == 0'; }
+within 60 is_full
 is "$(run node1 vzdump 101 --storage small)" "*compacting it first*Finished Backup*exit 0" "also if there is no space for a lock"
 n test -s $small/vault/catalog/reserve/space; ok "and the reserve for that is there again"
 

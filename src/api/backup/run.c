@@ -126,8 +126,12 @@ run_run(ApiCall *call, const void *data, GError **error)
     q_file_unlock(backup_job_lock(args->id, LAST_HOOK_WAIT_MS, nullptr));
     g_autoptr(BackupJobState) now = backup_job_state_read(cfs, args->id, nullptr, nullptr);
     const BackupJobState *state = now != nullptr && now->run_s == run_s ? now : ended;
-    if (g_strcmp0(state->result, "OK") != 0 || unsaved != nullptr) {
-        q_set_error(error, Q_ERROR_IO, "%s", unsaved != nullptr ? unsaved->message : state->result);
+    if (unsaved != nullptr) {
+        q_propagate_error(error, &unsaved);
+        return nullptr;
+    }
+    if (g_strcmp0(state->result, "OK") != 0) {
+        q_set_error(error, Q_ERROR_IO, "%s", state->result);
         return nullptr;
     }
     api_log(call, "backed up %d %s", state->succeeded, q_plural(state->succeeded, "VM", "VMs"));

@@ -3,12 +3,12 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "storage/backup.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
 
-#define TAG_JOB "job"
 #define APPROVED "approved-key"
 #define ADDED "added-key"
 
@@ -41,10 +41,11 @@ bool
 restic_archives_add(const ResticCatalog *catalog, const char *cluster, const char *job,
                     const char *path, GError **error)
 {
-    g_autoptr(ResticLock) lock = restic_catalog_lock(catalog, error);
+    g_autofree char *id = storage_backup_cluster(NULL, error);
+    g_autoptr(ResticLock) lock = id != NULL ? restic_catalog_lock(catalog, error) : NULL;
     g_autofree char *escaped = job != NULL ? g_uri_escape_string(job, NULL, FALSE) : NULL;
-    g_autofree char *tags = g_strconcat("--tag=" RESTIC_ARCHIVE_TAG,
-                                        job != NULL ? "," TAG_JOB "=" : NULL, escaped, NULL);
+    g_autofree char *tags = g_strconcat("--tag=" RESTIC_ARCHIVE_TAG "," RESTIC_TAG_CLUSTER "=", id,
+                                        job != NULL ? "," RESTIC_TAG_JOB "=" : NULL, escaped, NULL);
     g_autofree char *host = g_strconcat("--host=", cluster, NULL);
     const char *const words[] = {
         "backup", "--stdin", "--stdin-filename", RESTIC_ARCHIVE_FILE, host, tags, NULL
@@ -70,17 +71,22 @@ restic_archives_prune(const ResticCatalog *catalog, const char *cluster, const c
     if (catalog->repository->store->append_only) {
         return true;
     }
-    g_autoptr(ResticLock) lock = restic_catalog_lock(catalog, error);
+    g_autofree char *id = storage_backup_cluster(NULL, error);
+    g_autoptr(ResticLock) lock = id != NULL ? restic_catalog_lock(catalog, error) : NULL;
     g_autoptr(GPtrArray) archives =
         lock != NULL ? restic_archives_list(catalog, cluster, error) : NULL;
     if (archives == NULL) {
         return false;
     }
     for (guint i = archives->len; i > 0; i--) {
-        g_autofree char *writer = restic_snapshot_tag(archives->pdata[i - 1], TAG_JOB);
+        ResticSnapshot *archive = archives->pdata[i - 1];
+        g_autofree char *writer = restic_snapshot_tag(archive, RESTIC_TAG_JOB);
+        StorageOwner owner = restic_snapshot_owner(archive);
 
-        if (g_strcmp0(writer, job) != 0) {
+        if (g_strcmp0(writer, job) != 0 || storage_owner_is_foreign(&owner, id)) {
             g_ptr_array_remove_index(archives, i - 1);
+        } else { /* those of 0.5.0 record the job and the cluster's name, which has to do */
+            restic_snapshot_set_tag(archive, RESTIC_TAG_CLUSTER, id);
         }
     }
     g_autoptr(GPtrArray) expired = restic_snapshots_expired(prune, archives, q_clock_wall_s());

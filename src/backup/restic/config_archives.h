@@ -20,7 +20,8 @@ const char *restic_archive_cluster(const ResticSnapshot *archive);
 bool restic_archives_add(const ResticCatalog *catalog, const char *cluster, const char *job,
                          const char *path, GError **error) Q_MUST_CHECK;
 
-/** restic_archives_prune: does nothing on an append-only storage. */
+/** restic_archives_prune: not those of another cluster with this name. It does nothing on an
+ *  append-only storage. */
 bool restic_archives_prune(const ResticCatalog *catalog, const char *cluster, const char *job,
                            const StoragePrune *prune, GError **error);
 
