@@ -4,6 +4,8 @@
 
 # shellcheck source=bench/backup-history.sh
 . "$(dirname "${BASH_SOURCE[0]}")/backup-history.sh"
+# shellcheck source=bench/backup-restore.sh
+. "$(dirname "${BASH_SOURCE[0]}")/backup-restore.sh"
 
 repositories=/mnt/shared/bench
 peers="export RESTIC_PASSWORD=bench RESTIC_CACHE_DIR=$dir/cache BORG_PASSPHRASE=bench BORG_BASE_DIR=$dir/borg; cd $repositories"
@@ -89,11 +91,6 @@ rows_restores() {
     start=$((elapsed_ms[mount] + elapsed_ms[start]))
     at_most "a live restore until the VM runs" "${elapsed_ms[live]}" 120 "$start" ms "a mount and a start"
     within 600 n sh -c '! grep -q ^lock: /etc/pve/qemu-server/202.conf' && n sh -c 'qm stop 202 && qm destroy 202' > /dev/null
-
-    measure restore "qmrestore $backup 203 --storage local"
-    measure restic "restic -q -r vault/*-vm-200-* restore latest --target $dir/restored && sync $dir/restored/*/disk.raw"
-    at_most "a restore through the mount" "${elapsed_ms[restore]}" 200 "${elapsed_ms[restic]}" ms "restic restore"
-    n cmp "$disk" "$(n pvesm path local:203/vm-203-disk-0.raw)"; ok "the restored disk is identical"
 }
 
 rows_fixed_cost() {
@@ -139,5 +136,5 @@ restic_rows() {
         n sh -c 'tar -c /usr 2> /dev/null | head -c 1G | dd of="$0" bs=1M conv=notrunc,fsync status=none' "$disk" &&
         n qm start 200 > /dev/null
     lab_result $? "a VM has 1 GiB of this machine's programs, and $(restic version | cut -d ' ' -f 1,2) and $(borg -V) have repositories" || exit
-    for rows in ${ROWS:-backups restores history handover fixed_cost}; do "rows_$rows"; done
+    for rows in ${ROWS:-backups restores full_restore history handover fixed_cost}; do "rows_$rows"; done
 }

@@ -177,6 +177,12 @@ backup_archive_open_for_vm(StorageSet *set, const char *name, bool locks, GError
     return open_archive(set, name, RESTIC_READ_FOR_VM | (locks ? 0 : RESTIC_READ_UNLOCKED), error);
 }
 
+BackupArchive *
+backup_archive_open_damaged(StorageSet *set, const char *name, GError **error)
+{
+    return open_archive(set, name, RESTIC_READ_DAMAGED, error);
+}
+
 struct ResticReader *
 backup_archive_restic(const BackupArchive *archive)
 {

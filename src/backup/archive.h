@@ -19,6 +19,8 @@ BackupArchive *backup_archive_open_unlocked(StorageSet *set, const char *name, G
  *  @locks: false: nothing is written to the storage */
 BackupArchive *backup_archive_open_for_vm(StorageSet *set, const char *name, bool locks,
                                           GError **error);
+/** backup_archive_open_damaged: the same, with RESTIC_READ_DAMAGED for a restic backup. */
+BackupArchive *backup_archive_open_damaged(StorageSet *set, const char *name, GError **error);
 void backup_archive_close(BackupArchive *archive);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupArchive, backup_archive_close)
 

@@ -8,7 +8,7 @@ backup = static_library('backup',
   'target.c', 'task.c', 'task_note.c', 'vm.c', 'vm_config.c', 'weakness.c', 'write.c',
   'vm_restic.c', 'vm_vma.c', 'tracking.c', 'tracking_sweep.c', 'restic/increment.c',
   'restic/contents.c', 'restic/source.c',
-  'restic/mount.c', 'restic/parent.c', 'restic/reader.c', 'restic/schedule.c', 'restic/steps.c', 'restic/upkeep.c',
+  'restic/parent.c', 'restic/reader.c', 'restic/schedule.c', 'restic/steps.c', 'restic/upkeep.c',
   'restic/uploader.c', 'restic/writer.c',
   dependencies: backup_deps + [dependency('libzstd'), dependency('gnutls')])
 backup_dep = declare_dependency(link_with: backup, dependencies: backup_deps)

@@ -67,3 +67,13 @@ stock $vault/catalog tag --quiet --add failed=UPID > /dev/null && n sh -c 'echo 
 same "$(states)" "failed failed failed" "a failed repository marks its backups"
 n pvesm verify vault --vmid 100 > /dev/null; same "$(states)" "ok ok ok" "until a verification passes"
 n qm stop 100 > /dev/null
+
+# One chunk has a wrong byte. tests/unit/backup/test_restic_reader.c has the other kinds of damage.
+n sh -c 'printf "%064d" 0 | dd of="$(ls -S "$0"/data/*/* | head -n 1)" bs=1 seek=500000 conv=notrunc status=none' "$repo"
+first=$(newest node1 vault 100)
+is "$(run node1 qmrestore "$first" 101 --force)" "*cannot read virtio0*--allow-damaged 1*" "a damaged backup fails a restore, which names the way out"
+same "$(states)" "failed failed failed" "and records the damage"
+log=$(run node1 qmrestore "$first" 101 --force --allow-damaged 1)
+is "$log" "*virtio0: bytes * (1.0 MiB) are unreadable*restored VM 101*exit 0" "on request it is restored"
+n qemu-io -f raw -c "write -q -z $(sed -n 's/.*virtio0: bytes \([0-9]*\) .*/\1/p' <<< "$log") 1M" "$disk" &&
+    same_image node1 "$disk" raw "$(path_of node1 101 virtio0)" raw; ok "with zeros in just the range that the log names"

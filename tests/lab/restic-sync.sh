@@ -127,11 +127,11 @@ soon 180 "*VM 100: the backup is stored, but its sync failed*" "a failed sync is
 soon 60 '*"job-id":"bad"*backup failed*' "and is notified" n pvesh get /cluster/notifications/history --output-format json
 n pvesm compact vault > /dev/null && n pvecm fetch-backup vault /run/back.tar > /dev/null; ok "a compaction keeps the configuration"
 
-# --- a mount that hangs -----------------------------------------------------------------------------
+# --- packs that cannot be read ----------------------------------------------------------------------
 n sh -c 'cp -a "$0" "$0.hung" && for pack in "$0".hung/*-vm-*/data/*/*; do rm "$pack" && mkfifo "$pack"; done' $vault &&
     n pvesm add restic hung --repository $vault.hung --password "$password"
-is "$(as_ada "/nodes/node1/vzdump/extractconfig?volume=$(newest node1 hung 100)")" "*no progress for 30 s*" \
-    "an API request does not wait long for a mount that hangs"
+is "$(as_ada "/nodes/node1/vzdump/extractconfig?volume=$(newest node1 hung 100)")" "*cannot read*hung/*/data/*" \
+    "an API request does not wait for a pack that would block"
 
 # --- two S3 accounts --------------------------------------------------------------------------------
 if ! "$rclone" serve --help | grep -q '^ *s3 '; then

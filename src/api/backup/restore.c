@@ -185,6 +185,17 @@ is_restic(ApiCall *call, const char *archive)
 }
 
 static bool
+check_allow_damaged(ApiCall *call, const VmRestore *args, GError **error)
+{
+    if (args->allows_damage && (args->archive == NULL || !is_restic(call, args->archive))) {
+        return api_blame(error, "allow-damaged", "needs a backup on a storage of the type restic");
+    }
+    return !args->allows_damage || !(args->is_live || args->rehearses)
+           || api_blame(error, "allow-damaged",
+                        "conflicts with the options live-restore and rehearse");
+}
+
+static bool
 check_options(ApiCall *call, const ApiRestore *restore, GError **error)
 {
     const VmRestore *args = &restore->vm;
@@ -205,7 +216,7 @@ check_options(ApiCall *call, const ApiRestore *restore, GError **error)
                          args->rehearse_bridge != NULL ? "rehearse-bridge" : "rehearse-timeout",
                          "applies only to a rehearsal (option rehearse)");
     }
-    return true;
+    return check_allow_damaged(call, args, error);
 }
 
 bool
@@ -383,7 +394,7 @@ command_prepare(ApiCall *call, const void *data, GError **error)
     }
     if (args->verify) {
         api_set_task(call, "qmverify", "");
-        return true;
+        return check_allow_damaged(call, &restore.vm, error);
     }
     if (args->vmid == 0) {
         return api_blame(error, "vmid", "property is missing: give the VM's ID, or --verify");
@@ -396,7 +407,8 @@ command_run(ApiCall *call, const void *data, GError **error)
 {
     const CommandArgs *args = data;
     ApiRestore restore = API_RESTORE_OF(args);
-    bool done = args->verify ? vm_restore_verify(api_ops(call), args->archive, args->bwlimit, error)
+    bool done = args->verify ? vm_restore_verify(api_ops(call), args->archive, args->bwlimit,
+                                                 args->allow_damaged, error)
                              : api_restore_run(call, &restore, error);
 
     return done ? q_json_node_null() : NULL;

@@ -12,7 +12,7 @@ typedef struct {
 
 /* The fields of RESTORE_PARAMS in a method's arguments. */
 #define RESTORE_FIELDS                                                                             \
-    bool force, unique, live_restore, rehearse;                                                    \
+    bool force, unique, live_restore, rehearse, allow_damaged;                                     \
     char *storage_map, *bridge_map, *rehearse_bridge;                                              \
     int64_t bwlimit, rehearse_timeout
 
@@ -32,6 +32,7 @@ bool api_restore_run(ApiCall *call, const ApiRestore *request, GError **error);
                            .keys = (args)->keys,                                                   \
                            .force = (args)->force,                                                 \
                            .unique = (args)->unique,                                               \
+                           .allows_damage = (args)->allow_damaged,                                 \
                            .storage_map = (args)->storage_map,                                     \
                            .bridge_map = (args)->bridge_map,                                       \
                            .is_live = (args)->live_restore,                                        \
@@ -58,6 +59,10 @@ bool api_restore_run(ApiCall *call, const ApiRestore *request, GError **error);
                   .def = "0",                                                                      \
                   .doc = "Start the VM at once, and copy its disks while it runs. Only for a "     \
                          "storage of the type restic."),                                           \
+        API_PARAM(Type, allow_damaged, API_BOOLEAN, API_NAME("allow-damaged"), .optional = true,   \
+                  .def = "0",                                                                      \
+                  .doc = "Also restore a damaged backup: unreadable ranges become zeros, and the " \
+                         "log names them. Only for a storage of the type restic."),                \
         API_PARAM(Type, rehearse, API_BOOLEAN, .optional = true, .def = "0",                       \
                   .doc = "Only test that the backup boots, in an isolated temporary VM. It gets "  \
                          "vmid if that is free, or else another ID."),                             \

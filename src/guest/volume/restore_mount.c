@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
-#include "guest/qemu/gate.h"
 #include "guest/qemu/process_setup.h"
 #include "storage/core/volume_id.h"
 #include "storage/restic/backups.h"
@@ -29,7 +28,7 @@ typedef struct {
 
 /* ------------------------------------------------------------------ the present mount */
 
-/* @name: "pid", "attached" or "offer" */
+/* @name: "pid" or "attached" */
 static Restic
 read_process(uint32_t vmid, const char *name)
 {
@@ -108,7 +107,7 @@ restore_mount_complaint(uint32_t vmid)
 {
     g_autofree char *path = live_restore_run_path(vmid, "log");
     char text[COMPLAINT_BYTES + 1] = "";
-    /* The log of a mount that was taken over is a link into /proc. */
+    /* Release 0.5.0 has made the log of a mount a link into /proc. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | (restore_mount_pid(vmid) == 0 ? O_NOFOLLOW : 0));
 
     if (fd >= 0) {
@@ -257,22 +256,50 @@ is_mounted(Restic restic)
     return strstr(mounts, " " MOUNT_POINT " ") != NULL;
 }
 
+/* `restic repair` shortens an image, and would shift the data of a restore that has begun before.
+ * @output: a line with the size of each drive's image, and then the manifest */
+static bool
+check_sizes(const LiveRestore *restore, const char *output, GError **error)
+{
+    guint count = restore->drives->len;
+    g_auto(GStrv) lines = g_strsplit(output, "\n", (gint)count + 1);
+    const char *text = g_strv_length(lines) > count ? lines[count] : "";
+    g_autoptr(GBytes) manifest = g_bytes_new_static(text, strlen(text));
+    g_autoptr(GPtrArray) disks = restic_manifest_parse(manifest, error);
+
+    for (guint i = 0; disks != nullptr && i < count; i++) {
+        bool matches = false;
+
+        for (guint n = 0; n < disks->len; n++) {
+            const ResticDisk *disk = disks->pdata[n];
+
+            matches |= strcmp(disk->key, restore->drives->pdata[i]) == 0
+                       && disk->size_bytes == g_ascii_strtoull(lines[i], nullptr, 10);
+        }
+        if (!matches) {
+            return q_set_error(error, Q_ERROR_IO,
+                               "it is damaged: the size of %s differs from the manifest",
+                               (const char *)restore->drives->pdata[i]);
+        }
+    }
+    return disks != nullptr;
+}
+
 /* A child looks the images up, because that blocks for as long as restic waits for the storage. */
 static bool
 wait_for_images(const LiveRestore *restore, Restic restic, const char *snapshot, GError **error)
 {
+    static const char script[] = "for drive; do stat --format=%s \"$0/$drive/" RESTIC_DISK_NAME
+                                 "\" || exit; done; exec cat \"$0/" RESTIC_MANIFEST_NAME "\"";
     Watch watch = { restic, q_progress_start(RESTORE_MOUNT_STALL_MS), NULL };
     QRunOptions options = { .tick = watch_restic, .tick_ms = TICK_MS, .data = &watch };
     g_autoptr(GStrvBuilder) words = g_strv_builder_new();
     g_autoptr(GError) cause = NULL;
     g_autofree char *output = NULL;
 
-    g_strv_builder_add_many(words, "stat", "--format=%s", snapshot, NULL);
+    g_strv_builder_add_many(words, "sh", "-c", script, snapshot, NULL);
     for (guint i = 0; i < restore->drives->len; i++) {
-        g_autofree char *image =
-            g_build_filename(snapshot, restore->drives->pdata[i], RESTIC_DISK_NAME, NULL);
-
-        g_strv_builder_add(words, image);
+        g_strv_builder_add(words, restore->drives->pdata[i]);
     }
     g_auto(GStrv) argv = g_strv_builder_end(words);
     while (watch_restic(NULL, &watch) && !is_mounted(restic)) {
@@ -280,7 +307,7 @@ wait_for_images(const LiveRestore *restore, Restic restic, const char *snapshot,
     }
     if (watch.failure == NULL && q_run_ok((const char *const *)argv, &options, &output, &cause)
         && watch.failure == NULL) {
-        return true;
+        return check_sizes(restore, output, error);
     }
     g_autoptr(GError) failure = watch.failure;
     g_autofree char *complaint = restore_mount_complaint(restore->vmid);
@@ -302,54 +329,8 @@ publish(uint32_t vmid, Restic restic, const char *snapshot, GError **error)
 }
 
 bool
-restore_mount_offer(const LiveRestore *restore, pid_t pid, const char *snapshot, GError **error)
-{
-    g_autofree char *path = live_restore_run_path(restore->vmid, "offer");
-    g_autofree char *text = g_strdup_printf("%d %" G_GUINT64_FORMAT "\n%s\n%s", pid,
-                                            q_process_start_ticks(pid), restore->id, snapshot);
-
-    return q_file_write_atomic(path, text, strlen(text), 0600, error);
-}
-
-static bool
-move_to_own_cgroup(pid_t pid)
-{
-    g_autofree char *cgroup = gate_here(NULL), *text = g_strdup_printf("%d\n", pid);
-    g_autofree char *path = cgroup != NULL ? g_build_filename(cgroup, "cgroup.procs", NULL) : NULL;
-    int fd = path != NULL ? open(path, O_WRONLY | O_CLOEXEC) : -1;
-    bool done = fd >= 0 && q_write_all(fd, text, strlen(text));
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done;
-}
-
-static bool
-accept_offer(const LiveRestore *restore)
-{
-    Restic restic = read_process(restore->vmid, "offer");
-    g_autofree char *path = live_restore_run_path(restore->vmid, "offer");
-    g_autofree char *log = live_restore_run_path(restore->vmid, "log");
-    g_autofree char *errors = g_strdup_printf("/proc/%d/fd/%d", restic.pid, STDERR_FILENO);
-    g_autofree char *text = q_file_read_or_empty(path);
-    g_auto(GStrv) lines = g_strsplit(text, "\n", 3);
-
-    unlink(path);
-    if (g_strv_length(lines) != 3 || strcmp(lines[1], restore->id) != 0 || !is_alive(restic)) {
-        return false;
-    }
-    unlink(log);
-    return symlink(errors, log) == 0 && move_to_own_cgroup(restic.pid)
-           && publish(restore->vmid, restic, lines[2], NULL);
-}
-
-bool
 restore_mount_start(CfsClient *cfs, const LiveRestore *restore, GError **error)
 {
-    if (accept_offer(restore)) {
-        return true;
-    }
     g_autoptr(ResticStore) store = restore_mount_store(cfs, restore, error);
     Restic restic = { 0 };
     ResticId id;

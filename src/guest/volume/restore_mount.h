@@ -10,15 +10,11 @@
 
 enum { RESTORE_MOUNT_STALL_MS = 120000 };
 
-/** restore_mount_start: waits until live_restore_backing() of each drive can be opened. Only then
- *  it kills the VM's earlier mount. */
+/** restore_mount_start: waits until live_restore_backing() of each drive can be opened, and has
+ *  the size that the manifest states. Only then it kills the VM's earlier mount. */
 bool restore_mount_start(CfsClient *cfs, const LiveRestore *restore, GError **error);
 void restore_mount_stop(uint32_t vmid); /* reads that wait for it fail */
 
-/** restore_mount_offer: the next restore_mount_start() takes this process over instead of loading
- *  the repository's index again. @snapshot: the directory of the backup in its mount */
-bool restore_mount_offer(const LiveRestore *restore, pid_t pid, const char *snapshot,
-                         GError **error);
 pid_t restore_mount_pid(uint32_t vmid); /* 0: there is no mount */
 
 /** restore_mount_confirm: records that QEMU reads from the present mount. */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "backup/core/progress.h"
 #include "backup/extract.h"
+#include "backup/restic/reader.h"
 #include "base/plural.h"
 #include "guest/fault/disk_list.h"
 #include "guest/operation/addresses.h"
@@ -486,6 +487,20 @@ log_archive(Ops *ops, const char *verb, const char *name, const BackupArchive *a
             q_plural(header->devices->len, "disk", "disks"), size);
 }
 
+/* Returns: whether there is any */
+static bool
+log_damage(Ops *ops, const BackupArchive *archive)
+{
+    g_autoptr(GPtrArray) lines = backup_archive_is_restic(archive)
+                                     ? restic_reader_damage(backup_archive_restic(archive))
+                                     : g_ptr_array_new();
+
+    for (guint i = 0; i < lines->len; i++) {
+        ops_log(ops, "%s", (const char *)lines->pdata[i]);
+    }
+    return lines->len > 0;
+}
+
 bool
 vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
 {
@@ -505,6 +520,10 @@ vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
     if (!done) {
         return q_prefix_error(error, "unable to restore VM %u - ", plan->args.vmid);
     }
+    if (log_damage(ops, plan->archive)) {
+        ops_warn(ops, "VM %u was restored from a damaged backup: the lines above name the damage",
+                 plan->args.vmid);
+    }
     if (plan->args.pool != NULL && !plan->args.rehearses) {
         qemu_set_pool(ops, plan->args.vmid, plan->args.pool);
     }
@@ -518,12 +537,13 @@ vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
 }
 
 bool
-vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error)
+vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, bool lists_damage, GError **error)
 {
+    auto open_archive = lists_damage ? backup_archive_open_damaged : backup_archive_open;
     CfsClient *cfs = name[0] != '/' ? ops_cfs(ops, error) : NULL;
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(BackupArchive) archive =
-        name[0] == '/' || set != NULL ? backup_archive_open(set, name, error) : NULL;
+        name[0] == '/' || set != NULL ? open_archive(set, name, error) : NULL;
     g_autoptr(RestoreConfig) contents =
         archive != NULL ? restore_config_read(backup_archive_header(archive), error) : NULL;
 
@@ -534,6 +554,10 @@ vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error)
     if (!backup_extract(archive, &(BackupExtract){ .kib_s = kib_s, .say = ops_say, .data = ops },
                         error)) {
         return false;
+    }
+    if (log_damage(ops, archive)) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "the backup is damaged: the lines above name the damage");
     }
     if (backup_archive_is_restic(archive)) {
         ops_log(ops, "the backup is intact (every chunk of data matches its SHA-256)");

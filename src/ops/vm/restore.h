@@ -15,6 +15,7 @@ typedef struct {
     GHashTable *keys;    /* override the archive's configuration; no disks */
     bool force;          /* replace the VM if it exists */
     bool unique;
+    bool allows_damage; /* unreadable ranges of a restic backup become zeros */
     /* (nullable): "OLD:NEW,...", or one name for all. A map of storages precedes @storage. */
     const char *storage_map, *bridge_map;
     bool is_live, rehearses;     /* see restore_live.h */
@@ -56,5 +57,7 @@ bool vm_restore_keeps(const VmRestorePlan *plan, const char *key);
  *  old ones. A failure rolls back, unless it is Q_ERROR_UNKNOWN. Must run in a task. */
 bool vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error);
 
-/** vm_restore_verify: makes the checks of a restore that concern the archive @name alone. */
-[[nodiscard]] bool vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error);
+/** vm_restore_verify: makes the checks of a restore that concern the archive @name alone.
+ *  @lists_damage: logs all damage of a restic backup before it fails */
+[[nodiscard]] bool vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, bool lists_damage,
+                                     GError **error);

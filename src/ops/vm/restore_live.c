@@ -41,26 +41,8 @@ commit_vm(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
     plan->live = live;
     bool done = vm_restore_run(ops, plan, 0, error);
     plan->live = NULL;
-    if (done) {
-        const char *snapshot = NULL;
-        ResticMount *mount = restic_reader_mount(backup_archive_restic(plan->archive), &snapshot);
-
-        restore_mount_offer(live, restic_mount_pid(mount), snapshot, NULL); /* it only saves time */
-    }
     restore_task_reset_backoff(plan->args.vmid);
     return done;
-}
-
-/* After the start, which has usually taken the reader's mount over. */
-static void
-close_backup(VmRestorePlan *plan)
-{
-    ResticMount *mount = restic_reader_mount(backup_archive_restic(plan->archive), NULL);
-
-    if (restore_mount_pid(plan->args.vmid) == restic_mount_pid(mount)) {
-        restic_mount_release(mount);
-    }
-    g_clear_pointer(&plan->archive, backup_archive_close);
 }
 
 void
@@ -133,7 +115,7 @@ vm_restore_live(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
         return false;
     }
     bool is_running = start_vm(&guest, &cause);
-    close_backup(plan);
+    g_clear_pointer(&plan->archive, backup_archive_close); /* its lock has covered the mount */
     if (!is_running) {
         return q_wrap_error(error, cause, cause->code,
                             "cannot start VM %u: %s; its next start continues the live restore, or "

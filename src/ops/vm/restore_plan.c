@@ -310,6 +310,9 @@ check_confinement(VmRestorePlan *plan, GError **error)
 static BackupArchive *
 open_archive(const VmRestorePlan *plan, GError **error)
 {
+    if (plan->args.allows_damage) {
+        return backup_archive_open_damaged(plan->set, plan->args.archive, error);
+    }
     return plan->args.is_live || plan->args.rehearses
                ? backup_archive_open_for_vm(plan->set, plan->args.archive, plan->args.is_live,
                                             error)

@@ -276,6 +276,7 @@ static const struct {
     { "POST /nodes/{node}/qemu/{vmid}/protect", NULL, "ha-manager protect" },
     { "POST /nodes/{node}/qemu", "storage-map", "ours: a restore at another site" },
     { "POST /nodes/{node}/qemu", "bridge-map", "ours: a restore at another site" },
+    { "POST /nodes/{node}/qemu", "allow-damaged", "ours: the storage type restic" },
     { "POST /nodes/{node}/qemu", "rehearse", "ours: testing that a backup boots" },
     { "POST /nodes/{node}/qemu", "rehearse-bridge", "ours: testing that a backup boots" },
     { "POST /nodes/{node}/qemu", "rehearse-timeout", "ours: testing that a backup boots" },

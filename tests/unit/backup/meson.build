@@ -6,6 +6,8 @@ test('backup-config-job', executable('test-backup-config-job', 'test_config_job.
   suite: 'unit', env: test_env, protocol: 'tap')
 test('backup-restic-writer', executable('test-backup-restic-writer', 'test_restic_writer.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
+test('backup-restic-reader', executable('test-backup-restic-reader', 'test_restic_reader.c', kwargs: test_build, dependencies: backup_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
 
 # For bench/backup.sh, which builds it.
 executable('restic-scale', 'restic_scale.c', kwargs: test_build, dependencies: backup_dep, build_by_default: false)

@@ -81,6 +81,13 @@ export async function openRestore(node: string, archive: string, guest?: Resourc
             when: (values) => isRestic && !isRehearsal(values),
         },
         {
+            name: 'allow-damaged',
+            label: t('Allow a damaged backup'),
+            kind: 'check',
+            help: t('Unreadable ranges become zeros. The task log names them.'),
+            when: (values) => isRestic && !isRehearsal(values) && values['live-restore'] !== '1',
+        },
+        {
             name: 'start',
             label: t('Start after the restore'),
             kind: 'check',
@@ -122,7 +129,10 @@ export async function openRestore(node: string, archive: string, guest?: Resourc
                 action: t('Restore'),
                 danger: true,
                 typed: String(guest!.vmid),
-                text: [origin['other-vm'] && t('This backup is of another VM that had this ID.'), lossOf(guest!, values)]
+                text: [
+                    origin['other-vm'] && t('This backup is of another VM that had this ID.'),
+                    lossOf(guest!, values),
+                ]
                     .filter(Boolean)
                     .join(' '),
                 run: () => restore(values, { vmid: guest!.vmid, force: 1 }),

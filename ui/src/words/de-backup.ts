@@ -55,6 +55,9 @@ export const deBackup: Record<string, string> = {
     'Live restore': 'Live-Wiederherstellung',
     'The VM starts at once. It is slower, and cannot migrate or fail over, until its disks are copied.':
         'Die VM startet sofort. Bis ihre Platten kopiert sind, ist sie langsamer und kann weder migrieren noch von einem anderen Knoten übernommen werden.',
+    'Allow a damaged backup': 'Beschädigte Sicherung zulassen',
+    'Unreadable ranges become zeros. The task log names them.':
+        'Unlesbare Bereiche werden mit Nullen gefüllt. Das Protokoll der Aufgabe nennt sie.',
     'Rehearse: only test that it boots': 'Probelauf: nur prüfen, ob sie bootet',
     Rehearsal: 'Probelauf',
     'not passed': 'nicht bestanden',
