@@ -10,12 +10,12 @@ for program in radosgw ceph-mon ceph-osd rclone; do
 done
 lab_up 1
 ceph=/var/lib/vz/ceph secret='s3/cr+et:@1'
-admin() { n radosgw-admin -c $ceph/ceph.conf "$@" > /dev/null; }
+admin() { n timeout 120 radosgw-admin -c $ceph/ceph.conf "$@" > /dev/null; }
 
 n sh -ec 'mkdir -p "$0/mon" "$0/osd"; cd "$0"; export CEPH_CONF=$0/ceph.conf; id=$(cat /proc/sys/kernel/random/uuid)
     echo "127.0.0.1 s3.test backups.s3.test" >> /etc/hosts
     printf "%s\n" "[global]" "fsid = $id" "mon host = v2:127.0.0.1:3300" "public addr = 127.0.0.1" "ms bind msgr1 = false" \
-        "auth cluster required = none" "auth service required = none" "auth client required = none" \
+        "auth cluster required = none" "auth service required = none" "auth client required = none" "ms mon client mode = crc" \
         "run dir = $0" "log file = $0/\$name.log" "mon cluster log file = $0/cluster.log" "mon data = $0/mon" "mon data avail crit = 1" \
         "osd data = $0/osd" "osd objectstore = memstore" "osd class load list = *" "osd op num shards = 1" "osd crush chooseleaf type = 0" \
         "osd pool default size = 1" "osd pool default pg num = 1" "osd pool default pgp num = 1" "paxos propose interval = 0.1" \
@@ -23,7 +23,7 @@ n sh -ec 'mkdir -p "$0/mon" "$0/osd"; cd "$0"; export CEPH_CONF=$0/ceph.conf; id
     monmaptool --create --fsid "$id" --addv a "[v2:127.0.0.1:3300]" monmap
     ceph-mon --mkfs -i a --monmap monmap; ceph-mon -i a
     ceph osd new "$id"; ceph-osd -i 0 --mkfs --osd-uuid "$id"; ceph-osd -i 0
-    radosgw -n client.gateway' $ceph > /dev/null 2>&1 &&
+    timeout 120 radosgw -n client.gateway' $ceph > /dev/null 2>&1 &&
     within 180 n curl -so /dev/null http://127.0.0.1:8100/ && admin user create --uid ada --display-name Ada --access-key key --secret-key "$secret"
 ok "the gateway runs" || exit
 
