@@ -61,10 +61,11 @@ subdir('src')
 
 lab_disk = shared_module('lab-disk', 'src/lab/slow_disk_preload.c', name_prefix: '',
   include_directories: 'src', override_options: ['b_sanitize=none'])
+lab_timer = shared_module('lab-timer', 'src/lab/timer_preload.c', name_prefix: '', override_options: ['b_sanitize=none'])
 # The lab runs the programs that lie beside it, and reads its scripts from lab-data there.
 lab_data = custom_target('lab-data', output: 'lab-data',
   input: ['src/lab/leftovers.sh', 'packaging/pam/proxmox-ve-auth', 'tools/demo', 'tools/probe',
-    'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init', lab_disk],
+    'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init', lab_disk, lab_timer],
   command: ['sh', '-ec', 'rm -rf "$0"; mkdir "$0"; cp "$@" "$0"', '@OUTPUT@', '@INPUT@'])
 lab_clock = shared_module('lab-clock', 'src/lab/clock_preload.c', name_prefix: '',
   include_directories: 'src', override_options: ['b_sanitize=none'])

@@ -180,6 +180,10 @@ become(const LabDaemon *daemon)
     }
     if (g_str_has_prefix(daemon->unit->name, "quorate-")) {
         lab_slow_disk_preload();
+    } else {
+        g_autofree char *timer = lab_data_path("lab-timer.so");
+
+        setenv("LD_PRELOAD", timer, 1);
     }
     execv(daemon->program, (char **)argv);
     _exit(127);
