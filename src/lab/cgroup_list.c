@@ -67,9 +67,10 @@ append_file(int fd, GString *text)
 {
     char buffer[READ_BYTES];
     off_t offset = 0;
-    ssize_t got;
+    ssize_t got = READ_BYTES;
 
-    while ((got = pread(fd, buffer, sizeof buffer, offset)) > 0) {
+    /* The kernel fills the buffer with as many lines as fit, so a short read is the last one. */
+    while (got > READ_BYTES / 2 && (got = pread(fd, buffer, sizeof buffer, offset)) > 0) {
         g_string_append_len(text, buffer, got);
         offset += got;
     }
