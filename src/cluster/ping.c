@@ -227,6 +227,8 @@ listen_on(PingSocket *pings, GSocketFamily family, GError **error)
     }
     pings->sources[is_six] = g_socket_create_source(socket, G_IO_IN, NULL);
     g_source_set_callback(pings->sources[is_six], G_SOURCE_FUNC(on_readable), pings, NULL);
+    /* Otherwise GLib removes the descriptor from its set during each call, and wakes itself up. */
+    g_source_set_can_recurse(pings->sources[is_six], TRUE);
     g_source_attach(pings->sources[is_six], NULL);
     return true;
 }
