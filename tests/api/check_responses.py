@@ -22,6 +22,7 @@ from pathlib import Path
 source, password = Path(sys.argv[1]), sys.argv[2]
 published = json.loads((source / "tests/golden/api/returns.json").read_text())
 paths = json.loads((source / "docs/reference/openapi.json").read_text())["paths"]
+patterns = {name: re.compile(re.sub(r"\{[^}]+\}", "[^/]+", name)) for name in paths}
 OBJECTS_PER_LIST = 3
 TASK_SECONDS = 120
 PACKAGE_ID = "00000000-0000-4000-8000-000000000000"
@@ -121,7 +122,7 @@ class Api:
 
 
 def template_of(path):
-    matching = [name for name in paths if re.fullmatch(re.sub(r"\{[^}]+\}", "[^/]+", name), path)]
+    matching = [name for name, pattern in patterns.items() if pattern.fullmatch(path)]
     return min(matching, key=lambda name: name.count("{"), default=path)
 
 

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016 # the host expands these
 # shellcheck source=tests/lab/replica-damage-lib.sh
 . "$(dirname "$0")/replica-damage-lib.sh"
-copies_lab_up 3
+copies_lab_up 2
 
 replicated 100 && damage 'truncate -s 0 "$0"' && run_once
 is_replaced 22 "one run replaces an emptied replica, and keeps the old file"
