@@ -105,8 +105,20 @@ is "$(run node1 qmrestore "$first" 101 --force)" "*cannot read virtio0*damaged*"
 n test -s "$(path_of node1 101 virtio0)"; ok "which leaves the old VM"
 is "$(run node1 pvesm verify vault)" "*is damaged*failed for 1 repository*" "verification finds it"
 content vault | holds 'all(.verification.state == "failed")'; ok "and marks its backups"
+n pvesh create /cluster/backup --id rare --schedule 2099-1-1 --vmid 100 --storage vault
+within 60 lab_says "*VM 100 has no backup: its last one on storage vault is missing or damaged*" n pvecm verdict --all 1 --output-format json; ok "the verdict shows that"
+n pvesh delete /cluster/backup/rare
 is "$(run node1 vzdump 100 --storage vault)" "*has failed verification: beginning '*.2'*exit 0" "the next backup begins a new repository"
 dumps "$repo.2" virtio0 "$disk" raw; ok "which is complete"
+lose_pack() { n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$1"; }
+lose_pack "$repo.2"
+is "$(run node1 pvesm compact vault)" "*'*.2' lack data*exit 1" "a compaction records a lost pack"
+n vzdump 100 --storage vault --quiet && dumps "$repo.2" virtio0 "$disk" raw && n pvesm compact vault > /dev/null
+ok "and succeeds after the next backup"
+n pvesm add restic fixed --repository /var/lib/vz/fixed --password "$password" --append-only 1 &&
+    n vzdump 100 --storage fixed --quiet && lose_pack "$(repository /var/lib/vz/fixed 100)"
+is "$(run node1 vzdump 100 --storage fixed)" "*1 missing or truncated pack*beginning '*.2'*exit 0" "on an append-only storage, a lost pack ends the repository"
+dumps "$(repository /var/lib/vz/fixed 100)" virtio0 "$disk" raw && n pvesm remove fixed 2> /dev/null; ok "whose successor is complete"
 
 # --- a reused ID ------------------------------------------------------------------------------------
 old=$(archives node1 vault 100)

@@ -72,7 +72,7 @@ soon 60 "Run its backup job*" "a job to a shared storage does not end it" findin
 on node1 vzdump 160 --storage offsite --quiet
 soon 60 "" "a backup there does" finding backup-on-same-node "$of_160"
 on node1 sh -ec 'rm /var/lib/vz/dump/vzdump-qemu-160-*; mv /mnt/shared/offsite/dump /mnt/shared/offsite/away; pvesm set offsite --prune-backups keep-last=9'
-soon 60 "VM 160 has no backup: its last one on storage offsite is missing or truncated" "an erased storage is noticed" finding no-backup "$of_160"
+soon 60 "VM 160 has no backup: its last one on storage offsite is missing or damaged" "an erased storage is noticed" finding no-backup "$of_160"
 on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /mnt/shared/offsite/dump; pvesm set offsite --prune-backups keep-last=8'
 soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
 on node1 sh -ec 'truncate -s -1 /mnt/shared/offsite/dump/vzdump-qemu-160-*.vma; pvesm set offsite --prune-backups keep-last=6'

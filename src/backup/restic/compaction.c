@@ -6,7 +6,7 @@
 #include "base/plural.h"
 #include "storage/folder.h"
 #include "storage/restic/command.h"
-#include "storage/restic/shared_lock.h"
+#include "storage/restic/completeness.h"
 #include "sys/clock.h"
 #include "sys/space.h"
 #include "sys/stop.h"
@@ -164,6 +164,25 @@ compact(Run *run, const ResticRepository *repository, GError **error)
     return true;
 }
 
+/* restic refuses to prune a repository that has lost a file. @cause: (inout): of that failure */
+static bool
+compact_after_repair(Run *run, const ResticRepository *repository, GError **cause, GError **error)
+{
+    ResticPeriod incomplete = {};
+    g_autoptr(ResticInventory) inventory =
+        restic_examine_repository(repository, getpid(), &incomplete, nullptr);
+
+    if (incomplete.last_s != 0) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "backups in '%s' lack data: delete those whose verification has failed",
+                           repository->name);
+    }
+    bool is_repaired =
+        inventory != nullptr && (inventory->loss != nullptr || inventory->adopted_packs > 0);
+    g_clear_pointer(&inventory, restic_inventory_free);
+    return is_repaired ? compact(run, repository, error) : q_propagate_error(error, cause);
+}
+
 static bool
 has_backups(const ResticRepository *repository)
 {
@@ -198,7 +217,12 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
     if (run->store->backend->sweep != nullptr) {
         run->store->backend->sweep(run->store->backend, entry->text);
     }
-    return compact(run, repository, error);
+    if (compact(run, repository, &cause)) {
+        return true;
+    }
+    return cause->code == Q_ERROR_IO && entry->name.vmid != 0 && !run->is_stopped
+               ? compact_after_repair(run, repository, &cause, error)
+               : q_propagate_error(error, &cause);
 }
 
 /* ------------------------------------------------------------------ the storage */

@@ -253,16 +253,21 @@ disk_sizes(const ResticParent *parent)
     return sizes;
 }
 
-/* A backup that is dated in the future would otherwise stay the parent until that date.
+/* A backup that is dated in the future would otherwise stay the parent until that date. The dirty
+ * bitmaps name no backup of another cluster, which shares the repository if it has the same name.
  * Returns: (nullable) */
 static const ResticSnapshot *
-find_last(const GPtrArray *snapshots)
+find_last(const Step *step, const GPtrArray *snapshots)
 {
     guint count = snapshots != NULL ? snapshots->len : 0;
 
     for (guint i = count; i > 0; i--) {
-        if (((const ResticSnapshot *)snapshots->pdata[i - 1])->time_s <= q_clock_wall_s()) {
-            return snapshots->pdata[i - 1];
+        const ResticSnapshot *snapshot = snapshots->pdata[i - 1];
+        g_autofree char *cluster = restic_snapshot_tag(snapshot, RESTIC_TAG_CLUSTER);
+
+        if (snapshot->time_s <= q_clock_wall_s()
+            && (cluster == nullptr || strcmp(cluster, text_of(step, "cluster")) == 0)) {
+            return snapshot;
         }
     }
     return count > 0 ? snapshots->pdata[count - 1] : NULL;
@@ -292,13 +297,14 @@ static bool
 survey(Step *step, const GPtrArray *snapshots, const ResticSnapshot *parent, GError **error)
 {
     ResticId digest;
-    ResticPeriod incomplete;
+    ResticPeriod incomplete =
+        restic_damage_recorded(step->store, step->repository->name).incomplete;
     bool are_unchanged = false;
 
     if (!restic_files_are_unchanged(step->repository, parent, &digest, &are_unchanged, error)) {
         return false;
     }
-    if (are_unchanged) {
+    if (are_unchanged && parent->time_s > incomplete.last_s) {
         set_id(step, "files", &digest);
         return true;
     }
@@ -317,7 +323,7 @@ static bool
 choose_parent(Step *step, GError **error)
 {
     g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(step->repository, error);
-    const ResticSnapshot *last = find_last(snapshots);
+    const ResticSnapshot *last = find_last(step, snapshots);
 
     if (snapshots == NULL || !survey(step, snapshots, last, error)) {
         return false;
@@ -566,20 +572,11 @@ tag_suspects(const Step *step, const ResticPeriod *missed, GError **error)
 static bool
 examine_written(const Step *step, const ResticSnapshot *snapshot, ResticId *digest, GError **error)
 {
-    g_autoptr(ResticLock) lock = restic_lock_take(step->repository, step->worker, error);
     ResticPeriod incomplete;
+    g_autoptr(ResticInventory) inventory =
+        restic_examine_repository(step->repository, step->worker, &incomplete, error);
 
-    if (lock == nullptr) {
-        return false;
-    }
-    g_autoptr(GPtrArray) earlier = restic_backups_snapshots(step->repository, error);
-    if (earlier == nullptr) {
-        return false;
-    }
-    g_autoptr(ResticInventory) inventory = restic_inventory_take(step->repository, lock, error);
-    if (inventory == nullptr
-        || !restic_examine_backups(inventory, earlier, RESTIC_EXAMINE_NEWEST, &incomplete, error)
-        || !restic_inventory_check_sound(inventory, error)
+    if (inventory == nullptr || !restic_inventory_check_sound(inventory, error)
         || !restic_check_complete(inventory, snapshot, error)) {
         return false;
     }
@@ -593,6 +590,12 @@ prove_stored(const Step *step, ResticSnapshot *snapshot, GError **error)
 {
     ResticId digest;
 
+    if (restic_damage_recorded(step->store, step->repository->name).failed) {
+        return q_set_error(
+            error, Q_ERROR_CONFLICT,
+            "repository '%s' was found damaged during this backup: back the VM up again",
+            step->repository->name);
+    }
     if (!restic_files_digest(step->repository, &digest, error)) {
         return false;
     }

@@ -312,7 +312,8 @@ report_incomplete(const Run *run, const ResticEntry *entry, ResticPeriod period,
     bool is_new = period.first_s < known->first_s || period.last_s > known->last_s;
     g_autofree char *text = g_strdup_printf(
         "'%s' is damaged: backups from %s to %s lack data; %s", entry->text, first, last,
-        period.last_s == newest_s ? "back the VM up again" : "delete them if you do not need them");
+        period.last_s == newest_s ? "back the VM up again"
+                                  : "delete them, so that it can be compacted");
 
     if (is_new) {
         notify_damage(run, entry, text);
@@ -347,7 +348,9 @@ verify_entry(Run *run, const ResticEntry *entry, GError **error)
         return result.incomplete.last_s == 0
                || report_incomplete(run, entry, result.incomplete, newest_s, error);
     }
-    if (last->failed) {
+    if (last->failed
+        && (last->time_s != 0
+            || restic_catalog_newest(run->catalog, entry->name.series) != entry)) {
         return recall_failure(run, entry, error);
     }
     g_autofree char *text =

@@ -43,7 +43,7 @@ backup_finding(const BackupAge *backup, int64_t now_s)
     if (backup->last_s == 0 && backup->made_s != 0 && backup->storage != NULL) {
         return ha_statement_new(
             "no-backup", "warning",
-            "VM %u has no backup: its last one on storage %s is missing or truncated", backup->vmid,
+            "VM %u has no backup: its last one on storage %s is missing or damaged", backup->vmid,
             backup->storage);
     }
     if (backup->last_s == 0) {

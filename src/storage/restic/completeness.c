@@ -1,5 +1,6 @@
 #include "storage/restic/completeness.h"
 #include <stdckdint.h>
+#include "storage/restic/backups.h"
 #include "storage/restic/blobs.h"
 #include "storage/restic/core/manifest.h"
 #include "storage/restic/core/tree.h"
@@ -175,7 +176,7 @@ restic_examine_backups(const ResticInventory *inventory, const GPtrArray *snapsh
                        ResticExamine which, ResticPeriod *incomplete, GError **error)
 {
     const ResticRepository *repository = inventory->repository;
-    ResticPeriod period = restic_damage_incomplete(repository->store, repository->name);
+    ResticPeriod period = restic_damage_recorded(repository->store, repository->name).incomplete;
 
     if (!restic_find_incomplete(inventory, snapshots, which, &period, error)) {
         return false;
@@ -183,4 +184,25 @@ restic_examine_backups(const ResticInventory *inventory, const GPtrArray *snapsh
     restic_damage_set_incomplete(repository->store, repository->name, period);
     *incomplete = period;
     return true;
+}
+
+ResticInventory *
+restic_examine_repository(const ResticRepository *repository, pid_t holder,
+                          ResticPeriod *incomplete, GError **error)
+{
+    g_autoptr(ResticLock) lock = restic_lock_take(repository, holder, error);
+
+    if (lock == nullptr) {
+        return nullptr;
+    }
+    g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(repository, error);
+    if (snapshots == nullptr) {
+        return nullptr;
+    }
+    g_autoptr(ResticInventory) inventory = restic_inventory_take(repository, lock, error);
+    return inventory != nullptr
+                   && restic_examine_backups(inventory, snapshots, RESTIC_EXAMINE_NEWEST,
+                                             incomplete, error)
+               ? g_steal_pointer(&inventory)
+               : nullptr;
 }

@@ -29,3 +29,8 @@ typedef enum : uint8_t {
 [[nodiscard]] bool restic_examine_backups(const ResticInventory *inventory,
                                           const GPtrArray *snapshots, ResticExamine which,
                                           ResticPeriod *incomplete, GError **error);
+
+/** restic_examine_repository: locks it for @holder, takes its inventory, and examines the newest
+ *  backups. Returns: (transfer full) */
+ResticInventory *restic_examine_repository(const ResticRepository *repository, pid_t holder,
+                                           ResticPeriod *incomplete, GError **error);

@@ -20,19 +20,18 @@ log_unrecorded(const ResticStore *store, const char *repository, const GError *e
            repository, error->message);
 }
 
-ResticPeriod
-restic_damage_incomplete(const ResticStore *store, const char *repository)
+ResticVerification
+restic_damage_recorded(const ResticStore *store, const char *repository)
 {
     g_autoptr(JsonObject) state = restic_state_read(store->id, nullptr);
 
-    return state != nullptr ? restic_state_verification(state, repository).incomplete
-                            : (ResticPeriod){};
+    return state != nullptr ? restic_state_verification(state, repository) : (ResticVerification){};
 }
 
 void
 restic_damage_set_incomplete(const ResticStore *store, const char *repository, ResticPeriod period)
 {
-    ResticPeriod recorded = restic_damage_incomplete(store, repository);
+    ResticPeriod recorded = restic_damage_recorded(store, repository).incomplete;
     g_autoptr(GError) error = nullptr;
 
     if (recorded.first_s == period.first_s && recorded.last_s == period.last_s) {

@@ -1,5 +1,5 @@
 #pragma once
-#include "storage/restic/core/comparison.h"
+#include "storage/restic/state.h"
 #include "storage/restic/store.h"
 
 /* Records the damage that any step sees, for listings, retention, the next backup and the verdict.
@@ -13,10 +13,10 @@
  */
 void restic_damage_record(ResticStore *store, const char *repository, int64_t backup_s);
 
-/** restic_damage_incomplete: as in ResticVerification; none if the record cannot be read */
-ResticPeriod restic_damage_incomplete(const ResticStore *store, const char *repository);
+/** restic_damage_recorded: in this cluster's state; nothing if that cannot be read */
+ResticVerification restic_damage_recorded(const ResticStore *store, const char *repository);
 
-/** restic_damage_set_incomplete: replaces that period, after the backups were examined. */
+/** restic_damage_set_incomplete: replaces its "incomplete", after the backups were examined. */
 void restic_damage_set_incomplete(const ResticStore *store, const char *repository,
                                   ResticPeriod period);
 

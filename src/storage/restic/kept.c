@@ -35,7 +35,7 @@ examine_repository(ResticStore *store, const char *name, ResticVerification *hea
         return false;
     }
     if (are_unchanged) {
-        health->incomplete = restic_damage_incomplete(store, name);
+        health->incomplete = restic_damage_recorded(store, name).incomplete;
         return true;
     }
     /* Deleting must work when the storage is full, so this repairs nothing. */

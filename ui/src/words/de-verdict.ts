@@ -122,8 +122,8 @@ export const deStatements: Sayings = Object.fromEntries([
         'Die letzte Sicherung von VM %1 lässt sich nicht prüfen: Der Speicher %2 ist deaktiviert',
     ],
     [
-        'VM %s has no backup: its last one on storage %s is missing or truncated',
-        'VM %1 hat keine Sicherung: Ihre letzte auf dem Speicher %2 fehlt oder ist abgeschnitten',
+        'VM %s has no backup: its last one on storage %s is missing or damaged',
+        'VM %1 hat keine Sicherung: Ihre letzte auf dem Speicher %2 fehlt oder ist beschädigt',
     ],
     ['VM %s has missed a backup: its last one is %t old', 'VM %1 hat eine Sicherung verpasst: Ihre letzte ist %2 alt'],
     [
