@@ -439,7 +439,9 @@ restic_upload_begin(Helper *helper, GError **error)
         blame_storage(step, error);
         return NULL;
     }
-    if (!restic_id_parse(text_of(step, "files"), &upload->files)) {
+    bool has_parent = restic_id_parse(text_of(step, "parent"), &tree)
+                      && find_snapshot(step, &tree, &snapshot, NULL);
+    if (!has_parent || !restic_id_parse(text_of(step, "files"), &upload->files)) {
         step->inventory = restic_inventory_take(step->repository, step->lock, error);
         if (step->inventory == nullptr || !restic_inventory_check_sound(step->inventory, error)) {
             blame_storage(step, error);
@@ -447,8 +449,7 @@ restic_upload_begin(Helper *helper, GError **error)
         }
         upload->files = step->inventory->digest;
     }
-    if (restic_id_parse(text_of(step, "parent"), &tree)
-        && find_snapshot(step, &tree, &snapshot, NULL)) {
+    if (has_parent) {
         upload->parent = load_parent(step, &tree, q_json_int(helper->request, "parent-time", 1));
     }
     upload->writer =
@@ -588,19 +589,21 @@ examine_written(const Step *step, const ResticSnapshot *snapshot, ResticId *dige
 static bool
 prove_stored(const Step *step, ResticSnapshot *snapshot, GError **error)
 {
-    ResticId digest;
+    ResticId expected = {}, digest;
+    bool is_as_expected = false;
 
+    restic_id_parse(text_of(step, "expected-files"), &expected);
     if (restic_damage_recorded(step->store, step->repository->name).failed) {
         return q_set_error(
             error, Q_ERROR_CONFLICT,
             "repository '%s' was found damaged during this backup: back the VM up again",
             step->repository->name);
     }
-    if (!restic_files_digest(step->repository, &digest, error)) {
+    restic_files_tag(snapshot, &expected);
+    if (!restic_files_are_unchanged(step->repository, snapshot, &digest, &is_as_expected, error)) {
         return false;
     }
-    if ((strcmp(restic_id_text(&digest).text, text_of(step, "expected-files")) != 0
-         || q_json_bool(step->helper->request, "heals", false))
+    if ((!is_as_expected || q_json_bool(step->helper->request, "heals", false))
         && !examine_written(step, snapshot, &digest, error)) {
         return q_prefix_error(error, "cannot confirm that the backup is stored: ");
     }
