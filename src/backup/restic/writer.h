@@ -13,7 +13,7 @@ typedef struct {
     uint64_t size_bytes;   /* of the disks */
     uint64_t data_bytes;   /* of their chunks that are not zero */
     uint64_t stored_bytes; /* that were uploaded */
-    ResticId digest;       /* of the files that were written: see restic_files_digest() */
+    ResticId digest;       /* of the files that were written: see restic_files_add() */
 } ResticWritten;
 
 /**

@@ -39,8 +39,8 @@ list_into(const ResticRepository *repository, const char *type, ResticId *digest
     return files;
 }
 
-bool
-restic_files_digest(const ResticRepository *repository, ResticId *digest, GError **error)
+static bool
+digest_listing(const ResticRepository *repository, ResticId *digest, GError **error)
 {
     *digest = (ResticId){};
     g_autoptr(GArray) indexes = list_into(repository, "index", digest, error);
@@ -97,7 +97,7 @@ restic_files_are_unchanged(const ResticRepository *repository, const ResticSnaps
         return true;
     }
     g_autoptr(GArray) damaged = find_damaged_snapshots(repository, error);
-    if (damaged == nullptr || !restic_files_digest(repository, digest, error)) {
+    if (damaged == nullptr || !digest_listing(repository, digest, error)) {
         return false;
     }
     *are_unchanged = damaged->len == 0 && strcmp(tag, tag_value(snapshot, *digest).text) == 0;

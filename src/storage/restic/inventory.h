@@ -12,9 +12,7 @@
 
 #define RESTIC_TAG_FILES "files" /* that digest, combined with the snapshot's tree */
 
-/** restic_files_digest: of the names and sizes of all indexes and packs, in any order */
-[[nodiscard]] bool restic_files_digest(const ResticRepository *repository, ResticId *digest,
-                                       GError **error);
+/* A digest covers the names and sizes of all indexes and packs, in any order. */
 void restic_files_add(ResticId *digest, const ResticListed *file); /* as if it had been listed */
 void restic_files_merge(ResticId *digest, const ResticId *other);
 void restic_files_tag(ResticSnapshot *snapshot, const ResticId *digest);
