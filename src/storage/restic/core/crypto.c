@@ -37,14 +37,30 @@ restic_id_text(const ResticId *id)
     return result;
 }
 
+/* An index has millions of IDs, and branches on their random digits would be mispredicted.
+ * Returns: -1 if @digit is not hexadecimal */
+static int
+digit_value(char digit)
+{
+    /* clang-format off */
+    static const uint8_t one_more[256] = {
+        ['0'] = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,
+        ['A'] = 11, 12, 13, 14, 15, 16,
+        ['a'] = 11, 12, 13, 14, 15, 16,
+    };
+    /* clang-format on */
+
+    return one_more[(uint8_t)digit] - 1;
+}
+
 bool
 restic_id_parse(const char *text, ResticId *id)
 {
     ResticId parsed;
 
     for (size_t i = 0; i < RESTIC_ID_BYTES; i++) {
-        int high = g_ascii_xdigit_value(text[2 * i]);
-        int low = high >= 0 ? g_ascii_xdigit_value(text[2 * i + 1]) : -1;
+        int high = digit_value(text[2 * i]);
+        int low = high >= 0 ? digit_value(text[2 * i + 1]) : -1;
 
         if (low < 0) {
             return false;
