@@ -47,7 +47,7 @@ for lookup in path dns; do
     ok "$lookup: retention and compaction leave the newest backup"
 done
 is "$(requests "$first")" '*"PUT /dns/*' "with virtual hosts, a path begins below the bucket"
-same "$(requests "$first" | grep -c ' /backups')" 0 "in all requests, also those of restic"
+same "$(requests "$first" | grep ' /backups' | grep -Ev '/backups/path/|prefix=path')" "" "in all requests of that storage, also those of restic"
 
 # A page has 1,000 objects, and these are sorted before each ID.
 client() {
