@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "access/sessions.h"
 #include "access/users.h"
 #include "api/answer.h"
 #include "api/await.h"
@@ -18,6 +19,7 @@
 #include "cfs/client/text.h"
 #include "ha/core/insight/statement.h"
 #include "ops/ha/tasks.h"
+#include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
 #include "task/list.h"
@@ -280,6 +282,21 @@ const Ticket *
 api_ticket(const ApiCall *call)
 {
     return call->priv->session->ticket;
+}
+
+const struct FileRestoreOutput *
+api_download_output(const ApiCall *call)
+{
+    return call->priv->session->download;
+}
+
+bool
+api_recheck_caller(ApiCall *call, GError **error)
+{
+    g_clear_pointer(&call->priv->users, user_cfg_free);
+    return (api_ticket(call) == nullptr || sessions_check(api_ticket(call), error))
+           && (api_is_root(call)
+               || access_check_user(call_users(call), call->user, q_clock_wall_s(), error));
 }
 
 void

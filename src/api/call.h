@@ -55,7 +55,15 @@ struct ApiSession {
     const char *last_event; /* (nullable): the id that the caller of a stream got last */
     ApiStream **stream;     /* (nullable): where api_stream() puts a reference for the server */
     char **console;         /* (nullable): where api_open_console() puts the socket */
+    const struct FileRestoreOutput *download; /* (nullable): takes a response that is a file */
 };
+
+/** api_download_output: (nullable): .download of the call's session */
+const struct FileRestoreOutput *api_download_output(const ApiCall *call);
+
+/** api_recheck_caller: for a call that lasts. It reads the users and their permissions again.
+ *  Errors: the caller was disabled or deleted, or has logged out */
+[[nodiscard]] bool api_recheck_caller(ApiCall *call, GError **error);
 
 /** api_ticket: (nullable): .ticket of the call's session */
 const Ticket *api_ticket(const ApiCall *call);

@@ -23,6 +23,7 @@ static const struct {
     { "*/{vmid}/agent*",            UNTOUCHED },
     { "*/{vmid}/monitor",           UNTOUCHED },
     { "*/vzdump/extractconfig",     UNTOUCHED },
+    { "*/file-restore/list",        UNTOUCHED },
     { "/cluster/resources",         UNTOUCHED }, /* the view has the privilege of each row */
     { "/cluster/metrics/export",    UNTOUCHED }, /* made of the filtered samples of the nodes */
     { "/cluster/nextid",            UNTOUCHED }, /* that an ID is taken is no secret */

@@ -1,4 +1,5 @@
 #include "api/methods.h"
+#include "api/backup/file_restore.h"
 #include "api/backup/methods.h"
 #include "api/bulk.h"
 #include "api/cluster/config.h"
@@ -82,6 +83,7 @@ static const ApiMethod *const *const tables[] = {
     api_vzdump_methods,
     api_backup_job_methods,
     api_backup_info_methods,
+    api_file_restore_methods,
     api_ha_methods,
     api_ha_fence_device_methods,
     api_ha_insight_methods,

@@ -10,5 +10,7 @@ backup = static_library('backup',
   'restic/contents.c', 'restic/source.c',
   'restic/parent.c', 'restic/reader.c', 'restic/schedule.c', 'restic/steps.c', 'restic/upkeep.c',
   'restic/uploader.c', 'restic/writer.c',
-  dependencies: backup_deps + [dependency('libzstd'), dependency('gnutls')])
+  'files/appliance.c', 'files/bundle.c', 'files/channel.c', 'files/disk_export.c', 'files/restore.c', 'files/server.c',
+  'files/session.c', 'files/tree.c',
+  dependencies: backup_deps + [dependency('zlib'), dependency('libzstd'), dependency('gnutls')])
 backup_dep = declare_dependency(link_with: backup, dependencies: backup_deps)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "backup/files/session.h"
 #include "backup/helper.h"
 #include "cfs/client/author.h"
 #include "cli/command.h"
@@ -295,6 +296,9 @@ run_quorate(char **argv)
     }
     if (strcmp(argv[0], "backup-helper") == 0 && argv[1] == NULL) {
         return backup_helper_main();
+    }
+    if (strcmp(argv[0], FILE_SESSION_COMMAND) == 0 && g_strv_length(argv) == 3) {
+        return file_session_main(argv[1], argv[2]);
     }
     if (strcmp(argv[0], CHANNELS_COMMAND) == 0 && argv[1] == NULL) {
         return channels_relay_main();

@@ -1,12 +1,14 @@
 #include "cli/pvesm.h"
 #include <stdio.h>
 #include <string.h>
+#include "api/backup/file_restore.h"
 #include "api/storage/adopt.h"
 #include "api/storage/approve.h"
 #include "api/storage/methods.h"
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
 #include "cfs/client/text.h"
+#include "cli/file_restore.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -243,6 +245,8 @@ static const CliCommand commands[] = {
     { "lvmthinscan",   &api_storage_scan_lvmthin, CLI_WORDS("vg"),     CLI_ON_THIS_NODE | CLI_HIDDEN, .show = show_found },
     { "zfsscan",       &api_storage_scan_zfs,     CLI_WORDS(NULL),     CLI_ON_THIS_NODE | CLI_HIDDEN, .show = show_found },
     { "extractconfig", &api_storage_extract_config, CLI_WORDS("volume") },
+    { "file-list",     &api_pvesm_file_list,      CLI_WORDS("volume", "path"), .prepare = cli_encode_path, .show = cli_show_files },
+    { "file-download", &api_pvesm_file_download,  CLI_WORDS("volume", "path", "target"), .prepare = cli_encode_path, .show = cli_show_nothing },
     { "export",        &api_storage_export,       CLI_WORDS("volume", "format", "filename"), .show = cli_show_nothing },
     { "import",        &api_storage_import,       CLI_WORDS("volume", "format", "filename"), .show = show_imported },
     { "prune-backups", &api_storage_prune_command, CLI_WORDS("storage"), .show = show_marks },

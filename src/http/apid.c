@@ -51,6 +51,7 @@ enum {
     CONSOLE_TRIES = 600,
     CONSOLE_STEP_MS = 50,
     STREAM_SILENCE_S = 150,
+    DOWNLOAD_SILENCE_S = 600,
     HOUSE_S = 60,
     HOUSE_RETRY_S = 1,
 };
@@ -149,7 +150,10 @@ enter_console(gpointer data)
 static void
 pass_on(Call *call)
 {
-    HttpSplice options = { .silence_s = STREAM_SILENCE_S, .from_a_max = call->upload_length };
+    HttpSplice options = { .silence_s =
+                               call->is_file_download ? DOWNLOAD_SILENCE_S : STREAM_SILENCE_S,
+                           .one_way = call->is_file_download,
+                           .from_a_max = call->upload_length };
     GIOStream *client = g_steal_pointer(&call->upload);
 
     if (client != NULL) {
@@ -197,12 +201,19 @@ enter_call(Call *call)
     return true;
 }
 
+/* It has its connection and a thread for itself. */
+static bool
+is_transfer(const Call *call)
+{
+    return call->upload_length > 0 || call->is_file_download;
+}
+
 static void
 leave_call(Call *call)
 {
     Apid *apid = call->apid;
 
-    if (call->upload_length > 0) {
+    if (is_transfer(call)) {
         http_callers_leave(apid->uploaders, call->caller);
         return;
     }
@@ -221,7 +232,7 @@ http_call_done(gpointer data)
     if (call->caller != NULL) {
         leave_call(call);
     }
-    if (call->upload_length > 0) {
+    if (is_transfer(call)) {
         call->apid->uploads--;
     }
     if (call->is_tunnel && call->answer.body == NULL) {
@@ -229,7 +240,7 @@ http_call_done(gpointer data)
         http_call_free(call);
     } else if (call->onward != NULL) {
         pass_on(call);
-    } else if (call->upload_length > 0) {
+    } else if (is_transfer(call)) {
         http_call_free(call); /* answered already */
     } else if (call->console != NULL) {
         if (enter_console(call) == G_SOURCE_CONTINUE) {
@@ -267,25 +278,26 @@ copy_header(const HttpRequest *request, const char *name)
 }
 
 static void
-begin_upload(Call *call)
+begin_transfer(Call *call)
 {
     if (call->apid->uploads >= UPLOADS_MAX) {
         refuse(call->request, call->format, Q_ERROR_BUSY, 503,
-               "too many uploads at once, try again later");
+               "too many uploads and downloads at once, try again later");
         http_call_free(call);
         return;
     }
     g_autofree char *caller = caller_of(call);
     if (caller != NULL && !http_callers_enter(call->apid->uploaders, caller)) {
         refuse(call->request, call->format, Q_ERROR_BUSY, 503,
-               "too many uploads of yours at once, try again later");
+               "too many uploads and downloads of yours at once, try again later");
         http_call_free(call);
         return;
     }
     call->caller = g_steal_pointer(&caller);
     call->apid->uploads++;
     call->upload = http_request_take(call->request, &call->unread);
-    g_thread_unref(g_thread_new("upload", http_call_upload, call));
+    g_thread_unref(g_thread_new(
+        "transfer", call->is_file_download ? http_call_download : http_call_upload, call));
 }
 
 static char *
@@ -339,6 +351,8 @@ read_call(Apid *apid, HttpRequest *request, ApiVerb verb, const char *path, Http
     call->csrf = copy_header(request, "CSRFPreventionToken");
     call->upload_length = http_request_upload_bytes(request);
     call->is_tunnel = call->upload_length == 0 && http_wants_tunnel(request);
+    call->is_file_download = verb == API_GET && call->upload_length == 0 && !call->is_tunnel
+                             && g_str_has_suffix(path, "/file-restore/download");
     call->last_event = copy_header(request, "Last-Event-ID");
     call->on_behalf = copy_header(request, HTTP_FOR_HEADER);
     call->takes_gzip = http_request_takes_gzip(request);
@@ -394,8 +408,8 @@ on_request(HttpRequest *request, gpointer data)
     if (is_root) {
         trust_root(call);
     }
-    if (call->upload_length > 0) {
-        begin_upload(call);
+    if (is_transfer(call)) {
+        begin_transfer(call);
         return;
     }
     if (!enter_call(call)) {

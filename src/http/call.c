@@ -13,8 +13,10 @@
 #include "api/permission.h"
 #include "api/storage/methods.h"
 #include "api/tasks.h"
+#include "backup/files/restore.h"
 #include "http/call_priv.h"
 #include "http/credentials.h"
+#include "http/download.h"
 #include "http/form.h"
 #include "http/forward.h"
 #include "http/gzip.h"
@@ -217,16 +219,19 @@ session_of(Call *call, const ApiHost *with)
                          .ticket = call->ticket };
 }
 
-/* A websocket to another node: the connection itself, instead of an answer. */
+/* A websocket or a download from another node: the connection itself, instead of an answer. */
 static JsonNode *
-forward_websocket(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
-                  JsonObject *parameters, ApiExtra *extra, GError **error)
+forward_connection(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
+                   JsonObject *parameters, ApiExtra *extra, GError **error)
 {
     Call *call = ((const Session *)session)->call;
 
-    call->onward = http_forward_open(session, node, verb, path, parameters, call->websocket, error);
+    call->onward = http_forward_open(session, node, verb, path, parameters,
+                                     call->websocket != NULL ? call->websocket : "", error);
     return call->onward != NULL ? q_json_node_null() : NULL;
 }
+
+static const ApiHost connection_host = { .forward = forward_connection };
 
 /* These methods read through /etc/pve, where every file looks absent while quorate-cfsd is down. */
 static bool
@@ -277,7 +282,6 @@ drop_rule_position(const Call *call, JsonObject *raw)
 static JsonNode *
 run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
-    static const ApiHost websocket_host = { .forward = forward_websocket };
     bool logs_in =
         call->is_page && call->verb == API_POST && strcmp(call->path, "/access/ticket") == 0;
     if (logs_in) {
@@ -299,7 +303,7 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     }
     Session whole = { .call = call };
     bool enters = call->is_websocket && g_str_has_suffix(method->path, "/vncwebsocket");
-    whole.session = session_of(call, enters ? &websocket_host : &call->apid->host);
+    whole.session = session_of(call, enters ? &connection_host : &call->apid->host);
     whole.session.last_event = call->last_event;
     whole.session.stream = call->verb == API_GET ? &call->stream : NULL;
     whole.session.console = enters ? &call->console : NULL;
@@ -576,6 +580,24 @@ take_upload(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     return answer;
 }
 
+/* Sends call->answer on the connection that was taken, and closes that. */
+static void
+answer_and_close(Call *call)
+{
+    HttpReply reply = { .status = call->answer.status,
+                        .phrase = call->answer.phrase,
+                        .type = http_format_type(call->format),
+                        .framed = call->format == HTTP_HTMLJS,
+                        .length = strlen(call->answer.body),
+                        .close = true };
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    http_reply_put(text, &reply, q_clock_wall_s());
+    g_string_append(text, call->answer.body);
+    http_upload_answer(call->upload, text->str, text->len);
+    g_clear_object(&call->upload);
+}
+
 gpointer
 http_call_upload(gpointer data)
 {
@@ -592,20 +614,50 @@ http_call_upload(gpointer data)
         audit(call, raw, &extra, error);
         call->answer = answer != NULL ? http_answer_ok(call->format, answer, &extra)
                                       : http_answer_error(call->format, error);
-        HttpReply reply = { .status = call->answer.status,
-                            .phrase = call->answer.phrase,
-                            .type = http_format_type(call->format),
-                            .framed = call->format == HTTP_HTMLJS,
-                            .length = strlen(call->answer.body),
-                            .close = true };
-        GString *text = g_string_new(NULL);
-        http_reply_put(text, &reply, q_clock_wall_s());
-        g_string_append(text, call->answer.body);
-        http_upload_answer(call->upload, text->str, text->len);
-        g_string_free(text, TRUE);
-        g_clear_object(&call->upload);
+        answer_and_close(call);
     }
     g_free(extra.upid);
     g_idle_add(http_call_done, call);
     return NULL;
+}
+
+/* ------------------------------------------------------------------ downloads */
+
+static JsonNode *
+run_download(Call *call, HttpDownload *download, GError **error)
+{
+    g_autoptr(JsonObject) raw = authenticate(call, error) ? read_parameters(call, error) : nullptr;
+    g_autoptr(UserCfg) users = nullptr;
+
+    call->method = raw != nullptr ? api_find(call->verb, call->path, true, raw, error) : nullptr;
+    if (call->method == nullptr || !judge_user(call, call->method, &users, error)) {
+        return nullptr;
+    }
+    Session whole = { session_of(call, &connection_host), call };
+    whole.session.download =
+        &(FileRestoreOutput){ http_download_begin, http_download_write, download };
+    return api_call(&whole.session, call->method, raw, nullptr, error);
+}
+
+gpointer
+http_call_download(gpointer data)
+{
+    Call *call = data;
+    HttpDownload download = { call->upload };
+    g_autoptr(GError) error = nullptr;
+    g_autoptr(JsonNode) answer = run_download(call, &download, &error);
+
+    if (download.has_begun) {
+        if (answer == nullptr) {
+            q_warn("a download of %s was aborted: %s", call->user, error->message);
+        }
+        http_download_end(&download, answer != nullptr);
+    } else if (call->onward == nullptr) {
+        call->answer = answer != nullptr
+                           ? http_answer_ok(call->format, answer, &(ApiExtra){ .total = -1 })
+                           : http_answer_error(call->format, error);
+        answer_and_close(call);
+    }
+    g_idle_add(http_call_done, call);
+    return nullptr;
 }

@@ -66,6 +66,7 @@ typedef struct {
     GIOStream *upload; /* the connection, with the file on it */
     GByteArray *unread;
     size_t upload_length;
+    bool is_file_download; /* it takes the connection as an upload does */
     const ApiMethod *method;
 } Call;
 
@@ -79,3 +80,6 @@ gboolean http_call_done(gpointer call);
 /** http_call_upload: a thread of its own: takes the file from call->upload, then as above; answers
  * on that connection itself, unless another node is to have it (call->onward). */
 gpointer http_call_upload(gpointer call);
+
+/** http_call_download: likewise, for a response that is a file. */
+gpointer http_call_download(gpointer call);

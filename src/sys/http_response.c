@@ -45,7 +45,7 @@ parse_status_line(HttpResponse *response, const char *line)
 }
 
 static bool
-parse_header(HttpResponse *response, char *line)
+parse_header(HttpResponse *response, char *line, bool is_relayed)
 {
     char *colon = strchr(line, ':');
     guint64 length = 0;
@@ -57,6 +57,9 @@ parse_header(HttpResponse *response, char *line)
     const char *value = g_strstrip(colon + 1);
     g_ptr_array_add(response->headers, g_strdup(line));
     g_ptr_array_add(response->headers, g_strdup(value));
+    if (is_relayed) {
+        return true;
+    }
     if (g_ascii_strcasecmp(line, "Content-Length") == 0) {
         if (response->body_length >= 0
             || !g_ascii_string_to_unsigned(value, 10, 0, G_MAXINT64, &length, NULL)) {
@@ -87,9 +90,11 @@ http_response_parse(const void *data, size_t length, size_t max_body_bytes, Http
     head->head_length = (size_t)(end - text) + 4;
     head->body_length = -1;
     bool good = end > text && strlen(copy) == (size_t)(end - text);
+    bool is_relayed = g_strstr_len(text, end - text + 2, "\n" HTTP_RESPONSE_RELAY_LINE) != NULL;
     for (size_t i = 0; good && lines[i] != NULL; i++) {
         good = strpbrk(lines[i], "\r\n") == NULL
-               && (i == 0 ? parse_status_line(head, lines[i]) : parse_header(head, lines[i]));
+               && (i == 0 ? parse_status_line(head, lines[i])
+                          : parse_header(head, lines[i], is_relayed));
     }
     if (!good) {
         return q_set_error(error, Q_ERROR_INVALID, NOT_HTTP);

@@ -5,6 +5,10 @@
 /* Responses of Quorate's own HTTP servers: HTTP/1.x with CRLF line ends and no chunked bodies. */
 enum { HTTP_RESPONSE_HEAD_MAX_BYTES = 64 * 1024 };
 
+/* A response with this line is a download. quorate-proxyd relays it as it is, so its length and
+ * transfer encoding are not parsed. */
+#define HTTP_RESPONSE_RELAY_LINE "Quorate-Relay: 1\r\n"
+
 typedef struct {
     int status; /* 100 to 599 */
     char *phrase;

@@ -16,7 +16,7 @@ endforeach
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'storage-trust', 'shares', 'renumbered-lun', 'volumes-in-use', 'edited-files'],
   'one-node-life': ['1', 'storage-read-only', 'restic-short', 'backup-owners', 'live-restore-short', 'second-site-short', 'guest-life-short', 'node-disks-short', 'new-space', 'package-lists', 'config-backup-short', 'stored-records'],
-  'two-nodes-rights': ['2', 'api-rights', 'storage-identity short', 'ha-migrate', 'ha-cache', 'kept-settings', 'confinement-short', 'firewall-api', 'firewall-flows short'],
+  'two-nodes-rights': ['2', 'api-rights', 'storage-identity short', 'ha-migrate', 'ha-cache', 'kept-settings', 'confinement-short', 'file-restore-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'logout', 'api-edges', 'replication-reversal', 'volume-claims short', 'report short', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'host-checks-short', 'rolling-update-short', 'update-package short', 'preflight short', 'ha-rules',
     'rooms-short', 'faulty-lines', 'replication-sync-short', 'sdn'],
@@ -96,7 +96,7 @@ test('faulty-lines-failover', find_program('faulty-lines.sh'), args: [meson.proj
   suite: 'lab-more', timeout: 900)
 test('forced-recovery-witness', find_program('forced-recovery-sync.sh'), args: [meson.project_build_root(), 'witness'],
   suite: 'lab-more', timeout: 900)
-foreach name : ['restic-tracking', 'restic-seeded', 'restic-losses']
+foreach name : ['file-restore', 'restic-tracking', 'restic-seeded', 'restic-losses']
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)
 endforeach
 # A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.

@@ -140,6 +140,8 @@ restriction_allow(Restriction *restriction, const char *path, RestrictionAccess 
         [RESTRICTION_WRITE] = ACCESS_WRITE,
         [RESTRICTION_SOCKETS] = ACCESS_SOCKETS,
         [RESTRICTION_CREATE] = ACCESS_WRITE | ACCESS_SOCKETS | LANDLOCK_ACCESS_FS_MAKE_REG,
+        [RESTRICTION_TREE] = ACCESS_WRITE | ACCESS_SOCKETS | LANDLOCK_ACCESS_FS_MAKE_REG
+                             | LANDLOCK_ACCESS_FS_MAKE_DIR | LANDLOCK_ACCESS_FS_REMOVE_DIR,
     };
     int fd = restriction->ruleset >= 0 ? open(path, O_PATH | O_CLOEXEC) : -1;
     struct stat found;

@@ -14,6 +14,7 @@ typedef enum {
     RESTRICTION_WRITE,   /* and read; of existing files */
     RESTRICTION_SOCKETS, /* create and remove sockets */
     RESTRICTION_CREATE,  /* all of these, and create files */
+    RESTRICTION_TREE,    /* all of these, and create and remove directories */
 } RestrictionAccess;
 
 /** restriction_new: user and group @id, no capabilities, and the system's programs to read. */

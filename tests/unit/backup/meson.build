@@ -1,5 +1,9 @@
 test('backup-archive', executable('test-backup-archive', 'test_archive.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
+bundle_test = executable('test-backup-bundle', 'test_bundle.c', kwargs: test_build, dependencies: backup_dep)
+test('backup-bundle', bundle_test, suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('backup-bundle-huge', bundle_test, args: ['-m', 'slow', '-p', '/bundle/huge'], suite: 'lab-more', env: test_env, protocol: 'tap',
+  timeout: 900)
 test('backup-config', executable('test-backup-config', 'test_config.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
 test('backup-config-job', executable('test-backup-config-job', 'test_config_job.c', kwargs: test_build, dependencies: backup_dep),
