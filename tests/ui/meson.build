@@ -12,6 +12,7 @@ if node.found() and npm.found()
     'ui-updates': ['updates.browser.ts'],
     'ui-grace': ['grace.browser.ts', '3', '--profile', 'steady'],
     'ui-config-history': ['config-history.browser.ts', '1'],
+    'ui-file-restore': ['file-restore.browser.ts', '1'],
     'ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
     'ui-preflight': ['preflight.browser.ts', '3', '--profile', 'steady'],
     'ui-protect': ['protect.browser.ts', '3', '--profile', 'steady'],

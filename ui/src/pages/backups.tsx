@@ -10,6 +10,7 @@ import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { openFiles } from './backup-files.tsx';
 import { backupDefaults, backupFields } from './backup-options.ts';
 import { openRestore, otherVmText, type Origin } from './backup-restore.ts';
 import { storagesFor } from './choices.ts';
@@ -121,6 +122,12 @@ function archiveActions(node: string, archive: Archive, reload: () => void): Act
                 afterTask(await call('DELETE /nodes/{node}/storage/{storage}/content/{volume}', where), reload),
         });
     return [
+        {
+            text: t('Restore files'),
+            icon: 'folder',
+            off: archive.format !== 'restic' && t('Only for backups on a storage of the type restic'),
+            run: () => openFiles(where, archive.ctime),
+        },
         {
             text: t('Stored configuration'),
             icon: 'list',
