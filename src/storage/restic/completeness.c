@@ -9,6 +9,7 @@
 constexpr uint64_t NEWEST_TREE_BYTES = 128 << 20;
 constexpr guint NEWEST_TREES = 100;
 constexpr int64_t INCOMPLETE = -1;
+constexpr char CONFIG_NAME[] = "qemu-server.conf";
 
 typedef struct {
     const ResticInventory *inventory;
@@ -80,7 +81,9 @@ measure(Walk *walk, const ResticId *id, bool is_root, int64_t *disk_bytes, GErro
     const ResticNode *main_file =
         tree != nullptr ? restic_tree_find(tree, is_root ? RESTIC_MANIFEST_NAME : RESTIC_DISK_NAME)
                         : nullptr;
+    const ResticNode *config = tree != nullptr ? restic_tree_find(tree, CONFIG_NAME) : nullptr;
     bool is_complete = main_file != nullptr && main_file->size_bytes > 0
+                       && (config == nullptr || config->size_bytes > 0)
                        && !ckd_add(disk_bytes, 0, is_root ? 0 : main_file->size_bytes);
     for (guint i = 0; is_complete && i < tree->len; i++) {
         const ResticNode *node = tree->pdata[i];
@@ -99,7 +102,7 @@ measure(Walk *walk, const ResticId *id, bool is_root, int64_t *disk_bytes, GErro
 }
 
 /* `restic repair snapshots` removes lost chunks from a disk, which is then smaller than the tag
- * states. */
+ * states, and from any other file. It tags the result, unless it deletes the original. */
 static bool
 examine(Walk *walk, const ResticSnapshot *snapshot, bool *is_complete, GError **error)
 {
@@ -109,8 +112,8 @@ examine(Walk *walk, const ResticSnapshot *snapshot, bool *is_complete, GError **
         return false;
     }
     restic_backend_tick(walk->inventory->repository->store->backend);
-    *is_complete =
-        bytes != INCOMPLETE && (uint64_t)bytes >= restic_snapshot_number(snapshot, RESTIC_TAG_SIZE);
+    *is_complete = !restic_snapshot_has_tag(snapshot, "repaired") && bytes != INCOMPLETE
+                   && (uint64_t)bytes >= restic_snapshot_number(snapshot, RESTIC_TAG_SIZE);
     return true;
 }
 

@@ -329,6 +329,23 @@ test_repair_needs_the_right(Fixture *fixture, gconstpointer data)
     g_assert_cmpint(rename(aside, root), ==, 0);
 }
 
+/* The marks that `restic repair snapshots` leaves. */
+static void
+test_repaired_is_incomplete(Fixture *fixture, gconstpointer data)
+{
+    ResticId tree = back_up(fixture, nullptr, -1).tree;
+    g_autoptr(ResticSnapshot) snapshot = restic_snapshot_new(&tree, 1, "vm");
+    g_autoptr(ResticInventory) inventory =
+        restic_inventory_take(fixture->repository, nullptr, nullptr);
+
+    restic_snapshot_set_number(snapshot, RESTIC_TAG_SIZE, DISK_BYTES + MIB);
+    g_assert_false(restic_check_complete(inventory, snapshot, nullptr));
+    restic_snapshot_set_number(snapshot, RESTIC_TAG_SIZE, DISK_BYTES);
+    g_assert_true(restic_check_complete(inventory, snapshot, nullptr));
+    restic_snapshot_set_tag(snapshot, "repaired", "");
+    g_assert_false(restic_check_complete(inventory, snapshot, nullptr));
+}
+
 static void
 test_digest(Fixture *fixture, gconstpointer data)
 {
@@ -521,6 +538,8 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/restic/lost-files", Fixture, NULL, set_up, test_lost_files, tear_down);
     g_test_add("/restic/repair-needs-the-right", Fixture, NULL, set_up, test_repair_needs_the_right,
+               tear_down);
+    g_test_add("/restic/repaired-is-incomplete", Fixture, NULL, set_up, test_repaired_is_incomplete,
                tear_down);
     g_test_add("/restic/digest", Fixture, NULL, set_up, test_digest, tear_down);
     g_test_add("/restic/resume-after-lost-lock", Fixture, NULL, set_up, test_resume_after_lost_lock,
