@@ -51,7 +51,7 @@ n pvesm add restic rest "${rest[@]}" --server-secret "$secret" --append-only 1; 
 round_trip rest /var/lib/vz/rest/ada
 n dd if=/dev/urandom of="$disk" bs=1M seek=10 count=1 conv=notrunc status=none
 calls=$(n bash -c 'cd /var/lib/vz; strace -f -y -o calls -e trace=fsync,/^rename -p "$(cat /run/rest.pid)" 2> attached &
-    until grep -q attached attached; do kill -0 $! || exit; sleep 0.1; done; vzdump 100 --storage rest --quiet; kill $!; wait; cat calls')
+    until grep -qs attached attached; do kill -0 $! || exit; sleep 0.1; done; vzdump 100 --storage rest --quiet; kill $!; wait; cat calls')
 for type in data index snapshots; do
     is "$(grep "/$type" <<< "$calls" | grep -o 'fsync\|rename' | head -n 3 | xargs)" "fsync rename fsync" "the server syncs a file of $type, and its directory"
 done

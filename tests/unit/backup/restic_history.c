@@ -1,4 +1,3 @@
-#include <stdlib.h>
 #include "storage/restic/core/name.h"
 #include "storage/restic/repository.h"
 
@@ -46,7 +45,7 @@ main(int argc, char **argv)
 
     g_assert_no_error(error);
     g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(repository, &error);
-    for (int i = 0; error == nullptr && i < atoi(argv[3]); i++) {
+    for (int i = 0; error == nullptr && i < g_ascii_strtoll(argv[3], nullptr, 10); i++) {
         add_backup(repository, snapshots->pdata[0], &error);
     }
     g_assert_no_error(error);

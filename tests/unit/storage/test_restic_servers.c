@@ -141,10 +141,11 @@ serve_one(Script *script, GIOStream *connection)
     }
     g_free(line);
     const char *length = strstr(head->str, "Content-Length: ");
-    g_input_stream_read_all(G_INPUT_STREAM(input), body,
-                            length != nullptr ? MIN((size_t)atoi(strchr(length, ' ')), sizeof body)
-                                              : 0,
-                            nullptr, nullptr, nullptr);
+    g_input_stream_read_all(
+        G_INPUT_STREAM(input), body,
+        length != nullptr ? MIN(g_ascii_strtoull(strchr(length, ' '), nullptr, 10), sizeof body)
+                          : 0,
+        nullptr, nullptr, nullptr);
     g_ptr_array_add(script->heads, g_string_free(head, FALSE));
     script->replies += reply[1].body != nullptr; /* the last one repeats */
     if (reply->stops) {
@@ -215,6 +216,7 @@ test_load_is_retried(void)
     g_auto(Script) script;
 
     script_start(&script, "rest", replies);
+    script.backend->is_patient = true;
     g_autoptr(GBytes) file = script.backend->load(script.backend, pack, nullptr);
     g_assert_cmpmem(g_bytes_get_data(file, nullptr), g_bytes_get_size(file), "whole", 5);
     g_assert_cmpuint(script.heads->len, ==, 4);

@@ -105,7 +105,7 @@ restic_retry_limit_ms(ResticServerState state, bool is_patient)
 {
     switch (state) {
     case RESTIC_SERVER_UNTRIED:
-        return is_patient ? 10000 : 2000;
+        return is_patient ? 10000 : 1000; /* within the limit of a health probe */
     case RESTIC_SERVER_WORKING:
         return is_patient ? 120000 : 10000;
     default:
