@@ -203,7 +203,9 @@ is_expired_copy(const GPtrArray *expired, const Side *source, const ResticBackup
     for (guint i = 0; i < expired->len; i++) {
         const ResticSnapshot *snapshot = expired->pdata[i];
 
-        if (restic_id_equal(&snapshot->id, &backup->snapshot)) {
+        /* Not by its ID, which has changed if its tags were just updated. */
+        if (snapshot->time_s == backup->volume.ctime_s
+            && strcmp(restic_snapshot_suffix(snapshot).text, backup->suffix.text) == 0) {
             return has_owner_of(source, snapshot);
         }
     }

@@ -1,4 +1,4 @@
-foreach name : ['ability', 'block_name', 'btrfs_send_parser', 'chain', 'change_set', 'claim_file', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'media', 'mount_command', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id', 'zfs_hole_search', 'zfs_send_parser', 'zfs_undo']
+foreach name : ['ability', 'block_name', 'btrfs_send_parser', 'chain', 'change_set', 'claim_file', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'media', 'mount_command', 'owner', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id', 'zfs_hole_search', 'zfs_send_parser', 'zfs_undo']
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

@@ -105,27 +105,6 @@ test_owners(void)
 }
 
 static void
-test_owner_in_log(void)
-{
-#define LINE "2026-02-01 00:00:00 INFO: backup owner: cluster "
-    static const char *const logs[][2] = {
-        { "", "unknown" },
-        { LINE "ab, job night", "unknown" }, /* truncated */
-        { "2026-02-01 00:00:00 INFO: VM Name: " LINE "ab, manual\n", "unknown" },
-        { LINE "ab, manual\n" LINE "ab, job later\n", "manual" },
-        { "first\n" LINE "ab, job manual\n", "job:manual" },
-        { LINE "cd, job nightly\n", "cluster:cd" },
-    };
-
-    for (size_t i = 0; i < G_N_ELEMENTS(logs); i++) {
-        StorageOwner owner = storage_owner_from_log(logs[i][0]);
-        g_autofree char *text = storage_owner_text(&owner, "ab");
-
-        g_assert_cmpstr(text, ==, logs[i][1]);
-    }
-}
-
-static void
 test_refused(void)
 {
     static const char *const texts[] = { "keep-last", "keep-last=-1", "last=1",
@@ -148,7 +127,6 @@ main(int argc, char **argv)
     g_test_add_func("/storage/prune/marks", test_marks);
     g_test_add_func("/storage/prune/other-names", test_other_names);
     g_test_add_func("/storage/prune/owners", test_owners);
-    g_test_add_func("/storage/prune/owner-in-log", test_owner_in_log);
     g_test_add_func("/storage/prune/refused", test_refused);
     return g_test_run();
 }
