@@ -6,7 +6,6 @@ compgen -G '/usr/lib/*/guestfs/supermin.d/packages-xfs' > /dev/null || lab_skip 
 lab_needs guest
 
 work=/mnt/shared/files
-make_disks=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/file_restore_disks.py
 
 # use_guest_kernel: sets $appliance, an environment in which supermin takes the kernel of the lab's guest. The machine may have
 # none in /boot. The kernel's options shorten an emulated start.

@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/file-restore-lib.sh
 . "$(dirname "$0")/file-restore-lib.sh"
+make_disks=$(cd "$(dirname "$0")" && pwd)/file_restore_disks.py
 lab_up 2
 
 use_guest_kernel && n mkdir $work && n "$make_disks" $work &&

@@ -13,6 +13,7 @@ use_guest_kernel && n mkdir $work && n pvesm add restic vault --repository /mnt/
     diskless=$(back_up 101) && allow ann@pve 100 || exit
 is "$(n env SUPERMIN_KERNEL=/none pvesm file-list "$diskless" 2>&1)" "*cannot build the appliance*kernel*" "a missing kernel is named"
 is "$(files "$diskless")" "*the backup has no disks*" "and so is a backup without disks"
+is "$(n env SUPERMIN_KERNEL=/none pvesm file-list "$diskless" 2>&1)" "*the backup has no disks*" "the appliance is built once"
 
 # QEMU is killed with the file systems mounted. A sync leaves XFS's last changes in its log.
 lab exec node1 -- "${appliance[@]}" LIBGUESTFS_BACKEND_SETTINGS=force_tcg LIBGUESTFS_PATH=/var/lib/quorate/file-restore/appliance TMPDIR=$work guestfish << EOF
@@ -37,8 +38,9 @@ EOF
 is "$(n sh -c 'dd if="$0/scsi0.raw" of="$0/xfs" bs=1M skip=1 count=320 conv=sparse && xfs_logprint -t "$0/xfs"' $work 2>&1)" "*<DIRTY>*" "XFS has a dirty log"
 n sh -ec 'cd "$0"; mkdir -p many/many large/large; (cd many/many; seq 100000 | xargs touch); head -c 48M /dev/urandom > large/large/file
     truncate -s 300M scsi1.raw; mkfs.btrfs -q --rootdir many scsi1.raw; truncate -s 64M scsi2.raw; mkfs.ext4 -q -d large scsi2.raw
-    rm -r many' $work > /dev/null && volume=$(back_up 100 scsi0 scsi1 scsi2) && caught_up node2
+    rm -r many' $work > /dev/null && volume=$(back_up 100 scsi0 scsi1 scsi2) && small=$(back_up 102 scsi2) && caught_up node2
 ok "a VM is backed up" || exit
+on node2 "${appliance[@]}" sh -c 'pvesm file-list "$0" > "$1/idle" 2> /dev/null &' "$small" $work # for the last case
 
 # The stopped appliance stands for a slow start.
 files "$volume" > /dev/null &
@@ -81,8 +83,9 @@ same "$(n ls /var/lib/quorate/file-restore | xargs)" "appliance appliance.files 
 
 # Held locks stand for busy sessions.
 n sh -c 'cd /run/quorate/file-restore; exec 3> slot-2 4> slot-3 5> slot-4; flock 3; flock 4; flock 5; sleep 1800 > /dev/null 2>&1 &'
-first=$(back_up 102 scsi2) && second=$(back_up 103 scsi2) && files "$first" > /dev/null
-is "$(files "$second")" "*reading files from 4 other backups*" "the number of sessions is limited"
-soon 600 "*scsi2*" "an unused session gives way" files "$second"
-same "$(appliances | wc -l)" 1 "and has exited"
-within 400 has_no_session; ok "an idle session exits"
+files "$small" > /dev/null
+is "$(files "$diskless")" "*reading files from 4 other backups*" "the number of sessions is limited"
+soon 60 "*has no disks*" "an unused session gives way" files "$diskless"
+within 30 has_no_session; ok "and has exited"
+within 400 on node2 sh -c '! pgrep -f "^quorate file-restore-session|^/usr/bin/qemu-system"' && on node2 test -s $work/idle
+ok "an idle session exits"

@@ -93,7 +93,8 @@ def lvm():
 
     text = f"""my-vg {{
 id = "{uuid('v')}" seqno = 1 format = "lvm2" status = ["READ", "WRITE"] flags = [] extent_size = 8192 max_lv = 0 max_pv = 0
-physical_volumes {{ pv0 {{ id = "{uuid('p')}" status = ["ALLOCATABLE"] flags = [] dev_size = 12288 pe_start = 2048 pe_count = 1 }} }}
+physical_volumes {{ pv0 {{ id = "{uuid('p')}" status = ["ALLOCATABLE"] flags = []
+dev_size = 12288 pe_start = 2048 pe_count = 1 }} }}
 logical_volumes {{ root {{ id = "{uuid('l')}" status = ["READ", "WRITE", "VISIBLE"] flags = [] segment_count = 1
 segment1 {{ start_extent = 0 extent_count = 1 type = "striped" stripe_count = 1 stripes = ["pv0", 0] }} }} }}
 }}

@@ -41,12 +41,14 @@ journey('a file and a directory are downloaded from a backup', async (it) => {
     await it.getByRole('button', { name: /^More for the backup/ }).click();
     await it.getByRole('menuitem', { name: 'Restore files' }).click();
     const dialog = it.getByRole('dialog');
-    const open = (name: string) => dialog.getByRole('button', { name, exact: true }).click({ timeout: 600_000 });
+    const open = (name: string) => dialog.getByRole('button', { name, exact: true }).click({ timeout: 120_000 });
     const download = async (name: string) => {
         const begun = it.waitForEvent('download', { timeout: 120_000 });
         await dialog.getByRole('link', { name: `Download ${name}`, exact: true }).click();
         return begun;
     };
+    await dialog.getByRole('table').or(dialog.getByRole('alert')).waitFor({ timeout: 600_000 });
+    assert.deepEqual(await dialog.getByRole('alert').allInnerTexts(), []);
     await open('scsi0');
     await open('etc');
     const file = await download('<b>Grüße');

@@ -1,5 +1,6 @@
 #include "backup/files/appliance.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -159,6 +160,9 @@ appliance_build(const char *directory, GError **error)
                               "/boot and free space in %s: %.*s",
                               parent, (int)strcspn(complaint, "\n"), complaint);
     }
+    /* supermin copies the kernel with its old date, and would find it outdated each time. */
+    g_autofree char *kernel = g_build_filename(directory, "kernel", nullptr);
+    utimensat(AT_FDCWD, kernel, nullptr, 0);
     /* With this file, libguestfs uses the directory as it is. */
     return create_once(marker, "", error);
 }
