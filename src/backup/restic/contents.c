@@ -5,8 +5,6 @@
 #include "storage/restic/core/positions.h"
 #include "storage/restic/core/tree.h"
 
-#define TAG_REPAIRED "repaired" /* by `restic repair snapshots` */
-
 constexpr size_t FILE_MAX_BYTES = 64 << 20;
 
 typedef struct {
@@ -14,6 +12,7 @@ typedef struct {
     const ResticBlobIndex *index;
     const ResticSnapshot *snapshot;
     const GPtrArray *root;
+    bool is_rewritten; /* @root is not as the writer has left it */
     ResticContents *contents;
 } Load;
 
@@ -64,15 +63,14 @@ load_tree(const Load *load, const ResticId *id, GError **error)
 
 /* ------------------------------------------------------------------ small files */
 
-/* A repair leaves a file that has lost its only chunk empty, and the backup has no empty file but
- * possibly the firewall's. */
+/* A repair empties a file that has lost its only chunk, and then writes its entry in another
+ * layout. Only the firewall's file can have been empty before. */
 static GBytes *
 load_file(const Load *load, const char *name, GError **error)
 {
     const ResticNode *node = restic_tree_find(load->root, name);
     g_autoptr(GByteArray) file = g_byte_array_new();
-    bool may_be_empty = strcmp(name, BACKUP_FIREWALL_NAME) == 0
-                        && !restic_snapshot_has_tag(load->snapshot, TAG_REPAIRED);
+    bool may_be_empty = strcmp(name, BACKUP_FIREWALL_NAME) == 0 && !load->is_rewritten;
 
     for (size_t i = 0; node != nullptr && i < node->chunk_count && file->len <= FILE_MAX_BYTES;
          i++) {
@@ -321,7 +319,13 @@ restic_contents_load(const ResticRepository *repository, const ResticBlobIndex *
 
     contents->chunks = g_ptr_array_new_with_free_func(g_free);
     contents->losses = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GPtrArray) root = load_tree(&load, &snapshot->tree, error);
+    g_autoptr(GBytes) text =
+        restic_blob_load(repository, index, RESTIC_TREE, &snapshot->tree, error);
+    g_autoptr(GPtrArray) root = text != nullptr ? restic_tree_parse(text, nullptr) : nullptr;
+    if (text != nullptr && root == nullptr) {
+        load.is_rewritten = true;
+        root = restic_tree_parse_any(text, error);
+    }
     if (root == nullptr) {
         q_prefix_error(error, "the list of its files: ");
         return nullptr;
@@ -359,15 +363,4 @@ restic_contents_check_indexed(const ResticContents *contents, const ResticBlobIn
         }
     }
     return true;
-}
-
-bool
-restic_contents_check(const ResticRepository *repository, const ResticBlobIndex *index,
-                      const ResticSnapshot *snapshot, GError **error)
-{
-    g_autoptr(ResticContents) contents = restic_contents_load(repository, index, snapshot, error);
-
-    return contents != nullptr
-           && (contents->damage == nullptr || q_propagate_error(error, &contents->damage))
-           && restic_contents_check_indexed(contents, index, error);
 }

@@ -28,8 +28,3 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticContents, restic_contents_free)
  *  demands. Errors: Q_ERROR_INVALID */
 [[nodiscard]] bool restic_contents_check_indexed(const ResticContents *contents,
                                                  const ResticBlobIndex *index, GError **error);
-
-/** restic_contents_check: both of the above. Errors: Q_ERROR_INVALID for any damage */
-[[nodiscard]] bool restic_contents_check(const ResticRepository *repository,
-                                         const ResticBlobIndex *index,
-                                         const ResticSnapshot *snapshot, GError **error);

@@ -3,11 +3,12 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "backup/restic/contents.h"
 #include "backup/restic/reader.h"
 #include "backup/restic/writer.h"
 #include "backup/vm_config.h"
+#include "storage/restic/blobs.h"
 #include "storage/restic/command.h"
+#include "storage/restic/completeness.h"
 #include "storage/restic/core/positions.h"
 #include "storage/restic/index_load.h"
 #include "storage/restic/shared_lock.h"
@@ -76,14 +77,13 @@ scribble(Fixture *fixture, size_t first_mib, size_t count)
 }
 
 static void
-save_snapshot(Fixture *fixture, const ResticId *tree, const char *tag)
+save_snapshot(Fixture *fixture, const ResticId *tree)
 {
     int64_t time_s = fixture->snapshot != nullptr ? fixture->snapshot->time_s + 1 : 1700000000;
 
     g_clear_pointer(&fixture->snapshot, restic_snapshot_free);
     fixture->snapshot = restic_snapshot_new(tree, time_s, "vm");
     restic_snapshot_set_number(fixture->snapshot, RESTIC_TAG_SIZE, DISK_BYTES);
-    restic_snapshot_set_tag(fixture->snapshot, tag, "");
     g_autofree char *json = q_json_object_text(fixture->snapshot->json, Q_JSON_COMPACT);
     g_assert_true(restic_repository_save(fixture->repository, "snapshots", json,
                                          &fixture->snapshot->id, nullptr));
@@ -113,7 +113,7 @@ back_up(Fixture *fixture)
     g_assert_true(restic_writer_add_file(writer, BACKUP_CONFIG_NAME, CONFIG, nullptr));
     g_assert_true(restic_writer_add_file(writer, BACKUP_FIREWALL_NAME, "[OPTIONS]\n", nullptr));
     g_assert_true(restic_writer_finish(writer, nullptr, &written, nullptr));
-    save_snapshot(fixture, &written.tree, "test");
+    save_snapshot(fixture, &written.tree);
 }
 
 /* Three backups. The last has the chunks 2 and 3 from the second one's pack, and its manifest in
@@ -216,12 +216,14 @@ assert_damaged(Fixture *fixture, size_t first_mib, size_t count)
     g_assert_true(count == 0 || strstr(damage, range) != nullptr);
 }
 
+/* The verification has to agree with the reader. */
 static bool
 is_verified(const Fixture *fixture)
 {
-    g_autoptr(ResticBlobIndex) index = restic_index_load(fixture->repository, nullptr, nullptr);
+    g_autoptr(ResticInventory) inventory =
+        restic_inventory_take(fixture->repository, nullptr, nullptr);
 
-    return restic_contents_check(fixture->repository, index, fixture->snapshot, nullptr);
+    return restic_check_complete(inventory, fixture->snapshot, nullptr);
 }
 
 /* Returns: (transfer full): the path of the pack with that content. @offset: (out): its end there
@@ -386,12 +388,20 @@ test_outage(Fixture *fixture, gconstpointer script)
 
 /* ------------------------------------------------------------------ restic repair */
 
+/* restic omits a size of 0. */
 static ResticId
 save_tree(const Fixture *fixture, GPtrArray *tree)
 {
-    ResticPacked packed = restic_tree_pack(tree);
-    g_autoptr(ResticPack) pack =
-        restic_pack_new_of(RESTIC_TREE, &packed, &fixture->repository->key, restic_nonce());
+    g_autoptr(GBytes) own = restic_tree_text(tree);
+    g_autoptr(GString) text =
+        g_string_new_len(g_bytes_get_data(own, nullptr), (gssize)g_bytes_get_size(own));
+    g_autoptr(ResticSealer) sealer = restic_sealer_new(&fixture->repository->key);
+    g_autoptr(ResticPack) pack = restic_pack_new(RESTIC_TREE);
+
+    g_string_replace(text, "\"size\":0,", "", 0);
+    ResticId tree_id = restic_id_of(text->str, text->len);
+    ResticBlob blob = restic_sealer_seal(sealer, restic_nonce(), &tree_id, text->str, text->len);
+    restic_pack_add(pack, &blob);
     ResticIndex index = {};
     ResticId id;
     size_t size = 0;
@@ -400,7 +410,7 @@ save_tree(const Fixture *fixture, GPtrArray *tree)
     restic_index_add(&index, pack, &id);
     g_autofree char *json = restic_index_take(&index);
     g_assert_true(restic_repository_save(fixture->repository, "index", json, nullptr, nullptr));
-    return packed.id;
+    return tree_id;
 }
 
 static GPtrArray *
@@ -433,7 +443,7 @@ repair(Fixture *fixture, size_t lost, const char *emptied)
         file->size_bytes = file->chunk_count = 0;
     }
     ResticId id = save_tree(fixture, root);
-    save_snapshot(fixture, &id, "repaired");
+    save_snapshot(fixture, &id);
     g_assert_false(is_verified(fixture));
     g_assert_null(open_reader(fixture, 0, nullptr));
 }
