@@ -268,8 +268,10 @@ api_restore_prepare(ApiCall *call, const ApiRestore *request, GError **error)
     g_autoptr(GuestFile) present = NULL;
 
     api_set_task(call, "qmrestore", NULL);
-    /* A stream can be read only once. Opening a large backup would delay the VM's start. */
+    /* A stream can be read only once. Opening a large backup would delay the VM's start, and a
+     * command prints its task's error as it would this one. */
     if (backup_is_stream_path(restore.vm.archive)
+        || (call->is_cli && api_is_root(call) && is_restic(call, restore.vm.archive))
         || ((restore.vm.is_live || restore.vm.rehearses) && api_is_root(call))) {
         return check_request(call, &restore, &present, error);
     }

@@ -1,4 +1,5 @@
 #include "backup/restic/reader.h"
+#include <malloc.h>
 #include <string.h>
 #include <unistd.h>
 #include "backup/core/progress.h"
@@ -92,8 +93,8 @@ tolerate(ResticReader *reader, const GError *cause, bool leaves_rest, GError **e
     }
     record_damage(reader, !q_error_has_reason(cause, Q_REASON_MISSING_OBJECT));
     return (leaves_rest && (reader->flags & RESTIC_READ_DAMAGED) != 0)
-           || q_set_error(error, Q_ERROR_IO, "the backup is damaged: %s%s", cause->message,
-                          leaves_rest ? HINT_ZEROS : "; restore another backup");
+           || q_wrap_error(error, cause, Q_ERROR_IO, "the backup is damaged: %s%s", cause->message,
+                           leaves_rest ? HINT_ZEROS : "; restore another backup");
 }
 
 GPtrArray *
@@ -548,6 +549,9 @@ bool
 restic_reader_run(ResticReader *reader, VmaContent content, gpointer data, GError **error)
 {
     g_assert(g_queue_is_empty(&reader->batches));
+    /* The next batch reuses the memory of the last one, instead of faulting new pages in. */
+    mallopt(M_MMAP_THRESHOLD, 4 * BATCH_BYTES);
+    mallopt(M_TRIM_THRESHOLD, 8 * BATCH_BYTES);
     for (guint i = 0; i < reader->header->devices->len; i++) {
         Pass pass = { image_of(reader, reader->header->devices->pdata[i]), content, data };
         const ResticDisk *disk = pass.image.disk;
