@@ -154,8 +154,8 @@ send_retrying(Server *server, Request *request, GError **error)
             g_autofree char *count = g_strdup_printf("; %d attempts have failed", attempts);
 
             server->state = RESTIC_SERVER_FAILING;
-            q_set_error(error, (QError)cause->code, "%s%s", cause->message,
-                        attempts > 1 ? count : "");
+            q_wrap_error(error, cause, (QError)cause->code, "%s%s", cause->message,
+                         attempts > 1 ? count : "");
             return nullptr;
         }
     }
@@ -277,11 +277,12 @@ http_make(ResticBackend *backend, const char *repository, GError **error)
     bool is_deep = strchr(server->prefix, '/') != strrchr(server->prefix, '/');
 
     if (response == nullptr && cause->code == Q_ERROR_NOT_FOUND && is_deep) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "%s: rest-server allows two levels in a path, and the repositories need "
-                           "one of them: use rest:%s://%s/%.*s",
-                           cause->message, server->scheme, server->host,
-                           (int)strcspn(server->prefix, "/"), server->prefix);
+        return q_wrap_error(
+            error, cause, Q_ERROR_IO,
+            "%s: rest-server allows two levels in a path, and the repositories need "
+            "one of them: use rest:%s://%s/%.*s",
+            cause->message, server->scheme, server->host, (int)strcspn(server->prefix, "/"),
+            server->prefix);
     }
     return response != nullptr || q_propagate_error(error, &cause);
 }
