@@ -44,9 +44,9 @@ expected_marks(const ResticDisk *disk, GBytes *positions)
         with_data += restic_disk_has_data(disk, i);
     }
     for (size_t i = 0, used = 0; i < total; i++) {
-        marks[i] = !restic_disk_has_data(disk, i) ? ZERO
-                   : length == with_data + 1      ? text[used++]
-                                                  : ANY_DATA;
+        marks[i] = !restic_disk_has_data(disk, i)               ? ZERO
+                   : text != nullptr && length == with_data + 1 ? text[used++]
+                                                                : ANY_DATA;
     }
     return marks;
 }
