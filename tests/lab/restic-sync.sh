@@ -53,6 +53,9 @@ is "$(run node1 pvesm sync vault copy)" "*nothing to copy*exit 0" "and what it h
 damage "$(repository $copy 100)" && ! n pvesm verify copy --vmid 100 > /dev/null 2>&1 && n pvesm sync vault copy > /dev/null &&
     restores "$(newest node1 copy 100)"
 ok "a damaged copy is replaced"
+n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$(repository $copy 100)"
+is "$(run node1 pvesm sync vault copy)" "*lack data; beginning a new repository*exit 0" "so is one that has lost a pack, without a verification"
+restores "$(newest node1 copy 100)"; ok "and the new copy is restored"
 
 # --- an append-only server with TLS -----------------------------------------------------------------
 n openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=server -addext subjectAltName=IP:127.0.0.1 \

@@ -89,9 +89,10 @@ slow_backup 1024 && n sh -c 'rm "$0"/locks/*' "$repo"; wait "$backup"
 is "$(cat "$out")" "*lock of repository*was removed*exit 1" "a backup that has lost its lock fails"
 same "$(archives node1 vault 100)" "$before" "none of these has added or lost a backup"
 
-used=$(n du -sm "$repo" | cut -f 1)
+compactions() { n pvesh get /nodes/node1/tasks --typefilter compact --output-format json; }
+used=$(n du -sm "$repo" | cut -f 1) earlier=$(compactions | jq length) # the full target has caused one
 n mkdir -p /etc/pve/priv/restic && n sh -c 'echo "{\"compaction-due\":1}" > /etc/pve/priv/restic/vault.json'
-compacted() { n pvesh get /nodes/node1/tasks --typefilter compact --output-format json | holds '.[0].status == "OK"'; }
+compacted() { compactions | holds "length > $earlier and .[0].status == \"OK\""; }
 within 180 compacted && [ "$(n du -sm "$repo" | cut -f 1)" -lt $((used - 30)) ]; ok "the weekly compaction frees their packs"
 n pvesh create /cluster/backup --id often --schedule '*:*:0/20' --vmid 100 --storage vault --prune-backups keep-last=1
 has_new_backup() { [ "$(newest node1 vault 100)" != "${before##*$'\n'}" ]; }
@@ -113,7 +114,8 @@ dumps "$repo.2" virtio0 "$disk" raw; ok "which is complete"
 lose_pack() { n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$1"; }
 lose_pack "$repo.2"
 is "$(run node1 pvesm compact vault)" "*'*.2' lack data*exit 1" "a compaction records a lost pack"
-n vzdump 100 --storage vault --quiet && dumps "$repo.2" virtio0 "$disk" raw && n pvesm compact vault > /dev/null
+n vzdump 100 --storage vault --quiet && dumps "$repo.2" virtio0 "$disk" raw && n pvesm compact vault > /dev/null &&
+    n pvesm free "$(newest node1 vault 100)" > /dev/null
 ok "and succeeds after the next backup"
 n pvesm add restic fixed --repository /var/lib/vz/fixed --password "$password" --append-only 1 &&
     n vzdump 100 --storage fixed --quiet && lose_pack "$(repository /var/lib/vz/fixed 100)"
