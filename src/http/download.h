@@ -9,8 +9,8 @@ typedef struct {
 } HttpDownload;
 
 /* The members of a FileRestoreOutput whose data is an HttpDownload. */
-bool http_download_begin(gpointer download, const char *name, int64_t size_bytes, GError **error);
-bool http_download_write(gpointer download, const void *bytes, size_t length, GError **error);
+bool http_download_begin(gpointer data, const char *name, int64_t size_bytes, GError **error);
+bool http_download_write(gpointer data, const void *bytes, size_t length, GError **error);
 
 /** http_download_end: closes the connection. Unless @is_complete, the client finds the body shorter
  *  than its length, or without its last chunk. */

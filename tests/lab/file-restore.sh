@@ -17,6 +17,7 @@ is "$(n env SUPERMIN_KERNEL=/none pvesm file-list "$diskless" 2>&1)" "*the backu
 
 # QEMU is killed with the file systems mounted. A sync leaves XFS's last changes in its log.
 lab exec node1 -- "${appliance[@]}" LIBGUESTFS_BACKEND_SETTINGS=force_tcg LIBGUESTFS_PATH=/var/lib/quorate/file-restore/appliance TMPDIR=$work guestfish << EOF
+set-autosync false
 sparse $work/scsi0.raw 700M
 run
 pvcreate /dev/sda

@@ -140,7 +140,7 @@ set_number(char *field, int width, int64_t value, GString *records, const char *
 static void
 set_name(char *field, const char *name, GString *records, const char *key)
 {
-    memcpy(field, name, MIN(strlen(name), TAR_NAME_BYTES));
+    memccpy(field, name, '\0', TAR_NAME_BYTES);
     if (strlen(name) > TAR_NAME_BYTES) {
         add_record(records, key, name, strlen(name));
     }
@@ -162,8 +162,8 @@ fill_header(char *header, const BundleEntry *entry, char type, uint64_t size_byt
     memset(header + 148, ' ', 8);
     header[156] = type;
     set_name(header + 157, entry->target != nullptr ? entry->target : "", records, "linkpath");
-    strcpy(header + 257, "ustar");
-    strcpy(header + 263, "00");
+    g_strlcpy(header + 257, "ustar", sizeof "ustar");
+    g_strlcpy(header + 263, "00", sizeof "00");
     set_number(header + 329, 8, major(entry->device), records, nullptr);
     set_number(header + 337, 8, minor(entry->device), records, nullptr);
     for (size_t i = 0; i < TAR_BLOCK_BYTES; i++) {

@@ -13,7 +13,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/restic/backups.h"
 #include "sys/fd.h"
-#include "sys/file.h"
+#include "sys/file.h" /* NOLINT(readability-duplicate-include): ours, not the C library's */
 #include "sys/paths.h"
 #include "sys/wait.h"
 

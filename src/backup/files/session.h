@@ -9,4 +9,4 @@ constexpr int FILE_SESSION_SLOT_FD = 4;
 
 /** file_session_main: `quorate file-restore-session SLOT VOLUME`. It reads the backup as root, and
  *  exports its disks to a confined child, which runs server.h. Returns: the exit status */
-int file_session_main(const char *slot, const char *volid);
+int file_session_main(const char *number, const char *volid);

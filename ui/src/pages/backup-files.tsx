@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ApiError, call } from '../api/call.ts';
-import { bytes, dateTime } from '../core/text.ts';
+import { bytes, compare, dateTime } from '../core/text.ts';
 import { Button, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { useLoad } from '../parts/page.tsx';
@@ -125,7 +125,7 @@ function Listing({ backup, directory, open, tar, setTar }: ListingProps) {
         () =>
             (data ?? [])
                 .filter((row) => row.text.toLowerCase().includes(filter.toLowerCase()))
-                .sort((a, b) => Number(a.leaf) - Number(b.leaf)),
+                .sort((a, b) => Number(a.leaf) - Number(b.leaf) || compare(a.text, b.text)),
         [data, filter],
     );
 
