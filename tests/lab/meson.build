@@ -99,6 +99,7 @@ test('forced-recovery-witness', find_program('forced-recovery-sync.sh'), args: [
 foreach name : ['file-restore', 'restic-tracking', 'restic-seeded', 'restic-losses']
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)
 endforeach
+test('restic-losses-rest', find_program('restic-losses.sh'), args: [meson.project_build_root(), 'rest'], suite: 'lab-more', timeout: 1800)
 # A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.
 test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root()], suite: 'lab-more',
   is_parallel: false, priority: -1, timeout: 900)

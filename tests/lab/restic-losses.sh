@@ -2,17 +2,28 @@
 # A seeded mix of backups and of what a storage and its other users do: files are lost, emptied or truncated, the file system is
 # unmounted, and stock restic forgets, prunes, repairs and unlocks, also during a backup.
 # Every backup that succeeds must restore with stock restic, and no retention may delete the last intact one.
+# With `rest`, the directory is behind rest-server, and the cluster's requests pass through failing-proxy.
 #
-#   SEED=1 STEPS=24 restic-losses.sh BUILD
+#   SEED=1 STEPS=24 restic-losses.sh BUILD [rest]
 # shellcheck disable=SC2016 # the hosts' shells expand these
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/restic-tracking-lib.sh
 . "$(dirname "$0")/restic-tracking-lib.sh"
+server=${2:-}
+[ -z "$server" ] || rest_server=$("$(dirname "$0")/../../tools/rest-server" 2> /dev/null) || lab_skip "tools/rest-server cannot fetch restic-rest-server"
 lab_up 1
 RANDOM=${SEED:-1}
-echo "# SEED=${SEED:-1}"
-disk=/mnt/shared/disk vault=/mnt/shared/vault
+echo "# SEED=${SEED:-1}, $(n restic version)"
+disk=/mnt/shared/disk vault=/mnt/shared/vault rule=/run/refused
+direct=${server:+rest:http://127.0.0.1:8100} proxied=${server:+rest:http://127.0.0.1:8101}
+
+serve() {
+    lab exec node1 -- install /dev/stdin /var/lib/vz/failing-proxy < "$(dirname "$0")/failing-proxy" &&
+        n sh -c 'cd /var/lib/vz; setsid "$0" --path "$1" --listen 127.0.0.1:8100 --no-auth > rest.log 2>&1 &
+            setsid ./failing-proxy 8101 8100 "$2" "$3" > proxy.log 2>&1 &' "$rest_server" $vault "${SEED:-1}" $rule &&
+        within 60 n curl -so /dev/null http://127.0.0.1:8100/ && within 60 n curl -so /dev/null http://127.0.0.1:8101/
+}
 
 draw() { local words=("$@"); drawn=${words[RANDOM % $#]}; }
 write() { io 100 scsi0 "write -q -P $((RANDOM % 255 + 1)) $((RANDOM % 7 * 1024 + RANDOM % 200 * 4))k 1200k"; }
@@ -33,7 +44,7 @@ has_intact() {
 # draw_fault: into $fault, a shell command for the newest repository. Paths of one size are taken by their age.
 draw_fault() {
     local repo restic file; repo=$(repository $vault 100)
-    restic="RESTIC_PASSWORD='$password' timeout 20 restic --no-cache --quiet -r $repo"
+    restic="RESTIC_PASSWORD='$password' timeout 20 restic --no-cache --quiet -r ${direct:-$vault}/${repo##*/}"
     draw "data/*" "data/*" index snapshots
     file="\$(ls -t $repo/$drawn/* | head -n $((RANDOM % 4 + 1)) | tail -n 1)"
     case $1 in
@@ -45,12 +56,16 @@ draw_fault() {
     rebuild) fault="rm $file; $restic unlock --remove-all; $restic rebuild-index" ;;
     unlock) fault="$restic unlock --remove-all" ;;
     outage) fault="umount -l $vault; sleep 0.$((RANDOM % 9 + 1)); mount --bind $disk $vault" ;;
+    refusal)
+        draw "POST .*/"{data,index,snapshots}/ "GET .*/"{data,index,snapshots}/ "DELETE .*/snapshots/"
+        fault="echo '$drawn' > $rule" ;;
     esac
     fault="($fault) > /dev/null 2>&1; true"
     echo "#   ${fault//"$restic"/restic}"
 }
 
 must_back_up() {
+    n rm -f $rule
     back_up 100 vault --prune-backups keep-last=3
     is "$log" "*Finished Backup*exit 0" "  the next backup succeeds" && { restores; ok "  and stock restic restores it"; }
 }
@@ -61,6 +76,7 @@ before_backup() { draw_fault "$1" && n sh -c "$fault" && must_back_up; }
 during_backup() {
     draw_fault "$1" && after_capture "$fault"
     back_up 100 vault --prune-backups keep-last=3
+    n rm -f $rule
     if [[ $log == *'exit 0' ]]; then restores; ok "  the backup has succeeded, and stock restic restores it"; else must_back_up; fi
 }
 
@@ -76,8 +92,9 @@ beside_backup() {
 
 before_retention() {
     draw_fault "$1" && n sh -c "$fault" || return
-    if has_intact; then
+    if [ "$1" = refusal ] || has_intact; then
         n pvesm prune-backups vault --keep-last 1 > /dev/null 2>&1
+        n rm -f $rule
         has_intact; ok "  the retention leaves an intact backup" || return
     fi
     must_back_up
@@ -85,7 +102,7 @@ before_retention() {
 
 before_verification() { draw_fault "$1" && n sh -c "$fault" && { n pvesm verify vault > /dev/null 2>&1; must_back_up; }; }
 
-n sh -c 'mkdir "$0" "$1" && mount --bind "$0" "$1"' $disk $vault && add_vault vault &&
+n sh -c 'mkdir "$0" "$1" && mount --bind "$0" "$1"' $disk $vault && { [ -z "$server" ] || serve; } && add_vault vault "$proxied" &&
     n qm create 100 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-single --scsi0 shared:0.0087890625,format=raw > /dev/null &&
     n sh -c 'head -c 8M /dev/urandom | dd of="$0" conv=notrunc status=none' "$(image_of 100 scsi0)" && n qm start 100 > /dev/null
 ok "a VM runs" && must_back_up || exit
@@ -93,9 +110,11 @@ ok "a VM runs" && must_back_up || exit
 deck=()
 for ((step = 1; step <= ${STEPS:-24}; step++)); do
     [ ${#deck[@]} -gt 0 ] || deck=(before_backup:{lose,empty,truncate,forget,prune,rebuild} during_backup:{lose,empty,truncate,forget,prune,rebuild}
-        beside_backup:{unlock,prune,outage}{,} before_retention:{lose,empty,rebuild} before_verification:{lose,truncate,rebuild})
+        beside_backup:{unlock,prune,outage}{,} before_retention:{lose,empty,rebuild} before_verification:{lose,truncate,rebuild}
+        ${server:+during_backup:refusal during_backup:refusal before_retention:refusal before_verification:refusal})
     index=$((RANDOM % ${#deck[@]}))
     card=${deck[index]} deck=("${deck[@]:0:index}" "${deck[@]:index+1}")
     write && "${card%:*}" "${card#*:}"; ok "step $step: $card" || { echo "# ${log//$'\n'/$'\n# '}"; exit; }
 done
 same "$(repository $vault 100)" "$(n sh -c 'ls -d "$0"/*-vm-100-* | head -n 1' $vault)" "the VM has kept its repository"
+[ -z "$server" ] || { failed=$(n grep -c ': [A-Z]* /' /var/lib/vz/proxy.log); ok "the proxy has failed $failed requests"; }

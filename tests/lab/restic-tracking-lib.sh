@@ -6,9 +6,9 @@
 
 work=/mnt/shared/work
 
-# add_vault ID: in /mnt/shared/ID. The backups' hook script runs the file $work/PHASE, once.
+# add_vault ID [LOCATION]: by default in /mnt/shared/ID. The backups' hook script runs the file $work/PHASE, once.
 add_vault() {
-    n pvesm add restic "$1" --repository "/mnt/shared/$1" --password "$password" &&
+    n pvesm add restic "$1" --repository "${2:-/mnt/shared/$1}" --password "$password" &&
         n sh -c 'mkdir -p "$0" && printf "%s\n" "#!/bin/sh" "mv $0/\$1 $0/running 2> /dev/null || exit 0" "exec sh $0/running" > "$0/hook" &&
             chmod +x "$0/hook"' $work
 }
