@@ -77,3 +77,24 @@ log=$(run node1 qmrestore "$first" 101 --force --allow-damaged 1)
 is "$log" "*virtio0: bytes * (1.0 MiB) are unreadable*restored VM 101*exit 0" "on request it is restored"
 n qemu-io -f raw -c "write -q -z $(sed -n 's/.*virtio0: bytes \([0-9]*\) .*/\1/p' <<< "$log") 1M" "$disk" &&
     same_image node1 "$disk" raw "$(path_of node1 101 virtio0)" raw; ok "with zeros in just the range that the log names"
+
+# advice KIND: the command of the verdict's finding
+advice() { n pvecm verdict --all 1 --output-format json | jq -r --arg kind "$1" '.findings[] | select(.kind == $kind) | .command'; }
+follows() { soon 60 "?*" "$2" advice "$1" && is "$(run node1 sh -c "$(advice "$1")")" "$3" "  its command succeeds" && soon 60 "" "  and ends it" advice "$1"; }
+kept=$(archives node1 vault 100 | head -n 1)
+follows backup-damaged "a corrupt pack is a finding" "*removed the damaged backup '$first'*exit 0"
+same "$(states) $(archives node1 vault 100 | head -n 1)" "ok ok $kept" "  the intact backup of that repository is kept"
+stock "$repo" check --read-data > /dev/null; ok "  and restic finds no error"
+
+# Only a backup between two intact ones needs the lost pack.
+repo=$(repository $vault 100)
+change() { n dd if=/dev/urandom of="$disk" bs=1M seek=40 count="$1" conv=notrunc status=none && n vzdump 100 --storage vault --quiet --prune-backups keep-all=1; }
+change 8 && lost=$(newest node1 vault 100) && pack=$(n sh -c 'ls -S "$0"/data/*/* | head -n 1' "$repo") && change 9 && n rm "$pack"
+is "$(run node1 pvesm compact vault)" "*backup '$lost' lacks data*pvesm verify vault --vmid 100 --remove-damaged 1*exit 1" \
+    "a compaction names an incomplete backup, and the remedy"
+soon 60 "*--remove-damaged 1" "it is a finding, although a newer backup is intact" advice backup-damaged
+n pvesm prune-backups vault --keep-last 1 > /dev/null && n pvesm compact vault > /dev/null; ok "a retention deletes it, and the compaction succeeds"
+
+n sh -c 'echo "$0" > /etc/pve/priv/restic/vault.json' "$(n cat /etc/pve/priv/restic/vault.json | jq -c '.verified = (now | floor) - 4 * 86400')"
+follows backup-unverified "four days without a verification are a finding" "*exit 0"
+same "$(advice backup-damaged)" "" "that verification also clears the record of the deleted backup"

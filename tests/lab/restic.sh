@@ -113,7 +113,7 @@ is "$(run node1 vzdump 100 --storage vault)" "*has failed verification: beginnin
 dumps "$repo.2" virtio0 "$disk" raw; ok "which is complete"
 lose_pack() { n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$1"; }
 lose_pack "$repo.2"
-is "$(run node1 pvesm compact vault)" "*'*.2' lack data*exit 1" "a compaction records a lost pack"
+is "$(run node1 pvesm compact vault)" "*'*.2': backup*lack* data*exit 1" "a compaction records a lost pack"
 n vzdump 100 --storage vault --quiet && dumps "$repo.2" virtio0 "$disk" raw && n pvesm compact vault > /dev/null &&
     n pvesm free "$(newest node1 vault 100)" > /dev/null
 ok "and succeeds after the next backup"

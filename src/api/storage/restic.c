@@ -139,6 +139,7 @@ typedef struct {
     char *storage;
     uint32_t vmid;
     bool full;
+    bool removes_damage;
 } UpkeepArgs;
 
 #define PARAM_NODE API_PARAM(UpkeepArgs, node, API_NODE, .doc = "Node that does the work.")
@@ -185,6 +186,7 @@ upkeep_run(ApiCall *call, const UpkeepArgs *args, bool (*work)(const ResticUpkee
                             .section = storage_section(storage),
                             .vmid = args->vmid,
                             .full = args->full,
+                            .removes_damage = args->removes_damage,
                             .say = api_say,
                             .warn = warn,
                             .data = call };
@@ -203,6 +205,11 @@ static const ApiParam verify_params[] = {
     API_PARAM(UpkeepArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's backups."),
     API_PARAM(UpkeepArgs, full, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Read all data, instead of the next thirtieth."),
+    API_PARAM(UpkeepArgs, removes_damage, API_BOOLEAN, API_NAME("remove-damaged"), .optional = true,
+              .def = "0",
+              .doc =
+                  "First delete this cluster's backups that are marked as failed and really lack "
+                  "data. Intact and protected backups are kept."),
     { 0 },
 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/config_archives.h"
-#include "backup/restic/task_log.h"
+#include "backup/restic/salvage.h"
 #include "base/plural.h"
 #include "storage/folder.h"
 #include "storage/restic/command.h"
@@ -166,16 +166,21 @@ compact(Run *run, const ResticRepository *repository, GError **error)
 
 /* restic refuses to prune a repository that has lost a file. @cause: (inout): of that failure */
 static bool
-compact_after_repair(Run *run, const ResticRepository *repository, GError **cause, GError **error)
+compact_after_repair(Run *run, const ResticRepository *repository, uint32_t vmid, GError **cause,
+                     GError **error)
 {
     ResticPeriod incomplete = {};
     g_autoptr(ResticInventory) inventory =
         restic_examine_repository(repository, getpid(), &incomplete, nullptr);
 
     if (incomplete.last_s != 0) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "backups in '%s' lack data: delete those whose verification has failed",
-                           repository->name);
+        g_autofree char *text = restic_incomplete_text(run->store->id, vmid, incomplete);
+        g_autofree char *command = restic_salvage_command(run->store->id, vmid);
+
+        return q_set_error(
+            error, Q_ERROR_IO,
+            "cannot compact '%s': %s. Back the VM up, then delete what stays damaged: %s",
+            repository->name, text, command);
     }
     bool is_repaired =
         inventory != nullptr && (inventory->loss != nullptr || inventory->adopted_packs > 0);
@@ -203,8 +208,12 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
         return entry->verification.failed || q_propagate_error(error, &cause);
     }
     if (entry->verification.failed && has_backups(repository)) {
+        g_autofree char *command = restic_salvage_command(run->store->id, entry->name.vmid);
+
         restic_task_log(&run->log, RESTIC_INFO,
-                        "skipped: pruning a damaged repository could lose more of it");
+                        "skipped: pruning a damaged repository could lose more of it. Back the VM "
+                        "up, then delete what is damaged: %s",
+                        command);
         return true;
     }
     if (!wait_until_idle(run, repository, &is_idle, error)) {
@@ -221,7 +230,7 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
         return true;
     }
     return cause->code == Q_ERROR_IO && entry->name.vmid != 0 && !run->is_stopped
-               ? compact_after_repair(run, repository, &cause, error)
+               ? compact_after_repair(run, repository, entry->name.vmid, &cause, error)
                : q_propagate_error(error, &cause);
 }
 

@@ -64,6 +64,10 @@ claim_verification(CfsClient *cfs, const char *storage)
     int64_t local_s = g_date_time_to_unix(now) + g_date_time_get_utc_offset(now) / G_USEC_PER_SEC;
     int64_t night = (local_s - VERIFICATION_HOUR * 3600) / DAY_S;
     int64_t last = q_json_int(state, NIGHT, 0);
+    if (!json_object_has_member(state, RESTIC_STATE_VERIFIED)) { /* or else at the next tick */
+        Q_BEST_EFFORT(restic_state_store(cfs, storage, RESTIC_STATE_VERIFIED,
+                                         q_json_node_int(g_date_time_to_unix(now)), NULL));
+    }
     /* A node in another time zone may be a night ahead. A later one is from a wrong clock. */
     return last != night && last != night + 1
            && restic_state_claim(cfs, storage, NIGHT, night, &is_ours, NULL) && is_ours

@@ -2,8 +2,9 @@
 #include <stdckdint.h>
 #include <string.h>
 #include <unistd.h>
-#include "backup/restic/task_log.h"
+#include "backup/restic/salvage.h"
 #include "notify/notify.h"
+#include "storage/backup.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/completeness.h"
@@ -227,26 +228,40 @@ check_entry(Run *run, const ResticEntry *entry, ResticVerification *result, int6
     return true;
 }
 
+/* The backups of a repository that is lost as a whole count until an administrator gives them up.
+ * @is_empty: (out) */
 static bool
-has_backups(const Run *run, const ResticEntry *entry)
+find_empty(const Run *run, const ResticEntry *entry, bool *is_empty, GError **error)
 {
-    g_autoptr(ResticRepository) repository = restic_repository_open(run->store, entry->text, NULL);
-    g_autoptr(GPtrArray) snapshots =
-        repository != NULL ? restic_repository_snapshots(repository, NULL) : NULL;
+    g_autoptr(GError) cause = nullptr;
+    g_autoptr(ResticRepository) repository =
+        restic_catalog_open_repository(run->store, entry->text, &cause);
 
-    return snapshots != NULL && snapshots->len > 0;
+    if (repository == nullptr) {
+        *is_empty = entry->verification.is_empty || run->options->removes_damage
+                    || run->store->append_only || run->store->read_only;
+        return restic_repository_is_lost(cause) || q_propagate_error(error, &cause);
+    }
+    g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(repository, error);
+    *is_empty = snapshots != nullptr && snapshots->len == 0;
+    return snapshots != nullptr && restic_inventory_check_present(repository, error);
 }
 
+/* @row: the cluster's record of @entry */
 static bool
-recall_failure(const Run *run, const ResticEntry *entry, GError **error)
+recall_failure(const Run *run, const ResticEntry *entry, ResticVerification row, GError **error)
 {
-    if (!has_backups(run, entry)) {
+    if (!find_empty(run, entry, &row.is_empty, error)
+        || !restic_state_record_verification(run->options->cfs, run->store->id, entry->text, &row,
+                                             error)) {
+        return false;
+    }
+    if (row.is_empty) {
         restic_task_log(&run->log, RESTIC_INFO,
                         "skipped: it has failed before, and holds no backup");
     } else if (restic_catalog_newest(run->catalog, entry->name.series) != entry) {
         restic_task_log(&run->log, RESTIC_WARNING,
-                        "'%s' has failed before; delete its backups when you no longer need them",
-                        entry->text);
+                        "'%s' has failed before; for the remedy, run: pvecm doctor", entry->text);
     } else {
         return q_set_error(error, Q_ERROR_IO, "it has failed before: back up VM %u again",
                            entry->name.vmid);
@@ -263,7 +278,7 @@ deserves_another_check(const Run *run, const ResticEntry *entry)
         repository != NULL ? restic_repository_snapshots(repository, NULL) : NULL;
 
     return snapshots != nullptr && snapshots->len > 0
-           && (run->options->full || is_small(snapshots)
+           && (run->options->full || run->options->removes_damage || is_small(snapshots)
                || q_clock_wall_s() - entry->verification.read_s >= (int64_t)PARTS * DAY_S);
 }
 
@@ -307,13 +322,11 @@ report_incomplete(const Run *run, const ResticEntry *entry, ResticPeriod period,
                   GError **error)
 {
     const ResticPeriod *known = &entry->verification.incomplete;
-    g_autofree char *first = restic_time_text(period.first_s);
-    g_autofree char *last = restic_time_text(period.last_s);
     bool is_new = period.first_s < known->first_s || period.last_s > known->last_s;
+    g_autofree char *which = restic_incomplete_text(run->store->id, entry->name.vmid, period);
     g_autofree char *text = g_strdup_printf(
-        "'%s' is damaged: backups from %s to %s lack data; %s", entry->text, first, last,
-        period.last_s == newest_s ? "back the VM up again"
-                                  : "delete them, so that it can be compacted");
+        "'%s' is damaged: %s; %s", entry->text, which,
+        period.last_s == newest_s ? "back the VM up again" : "for the remedy, run: pvecm doctor");
 
     if (is_new) {
         notify_damage(run, entry, text);
@@ -332,8 +345,15 @@ verify_entry(Run *run, const ResticEntry *entry, GError **error)
     g_autoptr(GError) cause = NULL;
     int64_t newest_s = 0;
 
+    if (run->options->removes_damage) {
+        g_autofree char *cluster = storage_backup_cluster(run->options->cfs, error);
+
+        if (cluster == nullptr || !restic_salvage(run->store, entry, cluster, &run->log, error)) {
+            return false;
+        }
+    }
     if (last->failed && !deserves_another_check(run, entry)) {
-        return recall_failure(run, entry, error);
+        return recall_failure(run, entry, *last, error);
     }
     result.failed = !check_entry(run, entry, &result, &newest_s, &cause);
     if (result.failed && cause->code != Q_ERROR_INVALID) {
@@ -351,7 +371,7 @@ verify_entry(Run *run, const ResticEntry *entry, GError **error)
     if (last->failed
         && (last->time_s != 0
             || restic_catalog_newest(run->catalog, entry->name.series) != entry)) {
-        return recall_failure(run, entry, error);
+        return recall_failure(run, entry, result, error);
     }
     g_autofree char *text =
         g_strdup_printf("'%s' is damaged, and the next backup of VM %u begins a new repository: %s",
@@ -419,7 +439,8 @@ restic_verify(const ResticUpkeep *upkeep, GError **error)
     g_auto(Run) run = { 0 };
     g_autoptr(GError) cause = NULL;
 
-    if (!run_begin(&run, upkeep, error) || (upkeep->vmid != 0 && !has_vm(&run, error))) {
+    if (!run_begin(&run, upkeep, error) || (upkeep->vmid != 0 && !has_vm(&run, error))
+        || (upkeep->removes_damage && !restic_store_check_deletable(run.store, error))) {
         return false;
     }
     guint failures = verify_entries(&run);
@@ -431,7 +452,11 @@ restic_verify(const ResticUpkeep *upkeep, GError **error)
     if (run.is_stopped) {
         return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
     }
-    return failures == 0
-           || q_set_error(error, Q_ERROR_IO, "the verification of storage '%s' failed for %u %s",
-                          run.store->id, failures, failures == 1 ? "repository" : "repositories");
+    if (failures > 0) {
+        return q_set_error(error, Q_ERROR_IO, "the verification of storage '%s' failed for %u %s",
+                           run.store->id, failures, failures == 1 ? "repository" : "repositories");
+    }
+    return upkeep->vmid != 0
+           || restic_state_store(upkeep->cfs, run.store->id, RESTIC_STATE_VERIFIED,
+                                 q_json_node_int(q_clock_wall_s()), error);
 }

@@ -11,8 +11,9 @@
 typedef struct {
     CfsClient *cfs;
     const QSection *section;
-    uint32_t vmid; /* 0: all */
-    bool full;     /* a verification reads all data, not the next thirtieth */
+    uint32_t vmid;       /* 0: all */
+    bool full;           /* a verification reads all data, not the next thirtieth */
+    bool removes_damage; /* a verification begins with restic_salvage() */
     void (*say)(const char *line, gpointer data);
     void (*warn)(const char *line, gpointer data);
     gpointer data;

@@ -459,3 +459,27 @@ restic_inventory_read_packs(const ResticInventory *inventory, uint32_t parts, in
     }
     return true;
 }
+
+bool
+restic_inventory_remove_corrupt(ResticInventory *inventory, ResticLock *lock, GError **error)
+{
+    g_autoptr(GArray) corrupt = g_array_new(FALSE, FALSE, sizeof(ResticId));
+
+    for (uint32_t i = 0; i < restic_blob_index_pack_count(inventory->index); i++) {
+        const ResticPackInfo *pack = restic_blob_index_pack(inventory->index, i);
+        g_autoptr(GError) cause = nullptr;
+
+        if (!inventory->is_stored[i] || read_pack(inventory->repository, pack, nullptr)
+            || read_pack(inventory->repository, pack, &cause)) {
+            continue;
+        }
+        if (cause->code != Q_ERROR_INVALID) {
+            return q_propagate_error(error, &cause);
+        }
+        inventory->is_stored[i] = false;
+        g_array_append_val(corrupt, pack->id);
+    }
+    return rescue_truncated(inventory, lock, RESTIC_DATA, error)
+           && rescue_truncated(inventory, lock, RESTIC_TREE, error)
+           && remove_files(inventory, lock, "data", corrupt, error);
+}

@@ -68,3 +68,8 @@ bool restic_inventory_has(const ResticInventory *inventory, ResticBlobType type,
  *  name, as `restic check` divides them into @part_count. Errors: Q_ERROR_INVALID if one differs */
 [[nodiscard]] bool restic_inventory_read_packs(const ResticInventory *inventory, uint32_t parts,
                                                int part_count, GError **error);
+
+/** restic_inventory_remove_corrupt: reads all packs, and deletes the corrupt ones after storing
+ *  their readable blobs again. The next inventory repairs the index. @lock: the only one */
+[[nodiscard]] bool restic_inventory_remove_corrupt(ResticInventory *inventory, ResticLock *lock,
+                                                   GError **error);

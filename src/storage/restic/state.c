@@ -54,6 +54,7 @@ restic_state_verification(JsonObject *state, const char *repository)
     }
     if (row != NULL) {
         verification.failed = q_json_bool(row, "failed", false);
+        verification.is_empty = q_json_bool(row, "empty", false);
         verification.time_s = q_json_int(row, "time", 0);
         verification.count = MAX(q_json_int(row, "count", 0), 0);
         verification.read_s = q_json_int(row, "read", 0);
@@ -70,6 +71,25 @@ restic_verification_of(const ResticVerification *repository, int64_t time_s)
     own.failed |= own.incomplete.last_s != 0 && time_s >= own.incomplete.first_s
                   && time_s <= own.incomplete.last_s;
     return own.failed || own.time_s >= time_s ? own : (ResticVerification){};
+}
+
+GPtrArray *
+restic_state_damaged(JsonObject *state)
+{
+    g_autoptr(GList) members = json_object_get_members(state);
+    GPtrArray *names = g_ptr_array_new();
+
+    for (const GList *member = members; member != nullptr; member = member->next) {
+        char *name = member->data;
+
+        name += g_str_has_prefix(name, INCOMPLETE) ? strlen(INCOMPLETE) : 0;
+        ResticVerification row = restic_state_verification(state, name);
+        if ((row.failed || row.incomplete.last_s != 0) && !row.is_empty
+            && !g_ptr_array_find_with_equal_func(names, name, g_str_equal, nullptr)) {
+            g_ptr_array_add(names, name);
+        }
+    }
+    return names;
 }
 
 static void
@@ -158,6 +178,7 @@ restic_state_record_verification(CfsClient *cfs, const char *storage, const char
     JsonObject *row = q_json_with_string("upid", verification->upid);
 
     json_object_set_boolean_member(row, "failed", verification->failed);
+    json_object_set_boolean_member(row, "empty", verification->is_empty);
     json_object_set_int_member(row, "time", verification->time_s);
     json_object_set_int_member(row, "count", verification->count);
     json_object_set_int_member(row, "read", verification->read_s);

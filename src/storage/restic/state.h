@@ -5,8 +5,12 @@
 /* What the cluster records of a storage in /etc/pve/priv/restic/ID.json: the last verification of
  * each repository, when the next compaction is due, and what concerns a second site. */
 
+/* When a verification of the whole storage last succeeded, or else when the first was scheduled. */
+#define RESTIC_STATE_VERIFIED "verified"
+
 typedef struct {
     bool failed;    /* the repository takes no further backup (B7) */
+    bool is_empty;  /* it has failed, and no backup is left in it */
     int64_t time_s; /* when it began; 0: never verified */
     int64_t count;  /* of verifications so far, which selects the part of the data */
     int64_t read_s; /* when a later verification confirmed the failure; 0: none has */
@@ -34,6 +38,10 @@ ResticVerification restic_state_verification(JsonObject *state, const char *repo
 
 /** restic_verification_of: as it applies to the repository's backup of @time_s */
 ResticVerification restic_verification_of(const ResticVerification *repository, int64_t time_s);
+
+/** restic_state_damaged: (transfer container) (element-type utf8): the repositories with a backup
+ *  that is recorded as damaged */
+GPtrArray *restic_state_damaged(JsonObject *state);
 
 /** restic_state_damage_text: (transfer full): changes when damage is recorded or cleared */
 char *restic_state_damage_text(JsonObject *state);
