@@ -18,11 +18,13 @@ echo "# SEED=${SEED:-1}, $(n restic version)"
 disk=/mnt/shared/disk vault=/mnt/shared/vault rule=/run/refused
 direct=${server:+rest:http://127.0.0.1:8100} proxied=${server:+rest:http://127.0.0.1:8101}
 
+# `restic init` retries no request, so the catalog is created without the proxy.
 serve() {
     lab exec node1 -- install /dev/stdin /var/lib/vz/failing-proxy < "$(dirname "$0")/failing-proxy" &&
         n sh -c 'cd /var/lib/vz; setsid "$0" --path "$1" --listen 127.0.0.1:8100 --no-auth > rest.log 2>&1 &
             setsid ./failing-proxy 8101 8100 "$2" "$3" > proxy.log 2>&1 &' "$rest_server" $vault "${SEED:-1}" $rule &&
-        within 60 n curl -so /dev/null http://127.0.0.1:8100/ && within 60 n curl -so /dev/null http://127.0.0.1:8101/
+        within 60 n curl -so /dev/null http://127.0.0.1:8100/ && within 60 n curl -so /dev/null http://127.0.0.1:8101/ &&
+        stock "$direct/catalog" init --repository-version 2 > /dev/null
 }
 
 draw() { local words=("$@"); drawn=${words[RANDOM % $#]}; }
