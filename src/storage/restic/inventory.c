@@ -372,6 +372,10 @@ repair(ResticInventory *inventory, ResticLock *lock, bool *has_written, GError *
 {
     bool is_alone = false;
 
+    /* Without any pack, their directory may be unmounted or still being copied. */
+    if (inventory->packs->len == 0 && inventory->lost_packs > 0) {
+        return true;
+    }
     if (inventory->loss != nullptr && !inventory->repository->store->append_only
         && !restic_lock_is_alone(lock, &is_alone, error)) {
         return false;

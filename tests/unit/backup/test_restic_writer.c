@@ -320,6 +320,13 @@ test_repair_needs_the_right(Fixture *fixture, gconstpointer data)
     g_assert_cmpint(find_incomplete(fixture, lock, true).last_s, ==, 0);
     assert_restic_reads_disk(fixture);
 
+    /* The index outlasts the absence of all packs. */
+    g_autofree char *packs = g_build_filename(fixture->directory, "vm", "data", nullptr);
+    g_assert_cmpint(rename(packs, aside), ==, 0);
+    find_incomplete(fixture, lock, false);
+    g_assert_cmpint(rename(aside, packs), ==, 0);
+    assert_restic_reads_disk(fixture);
+
     /* A file system that is not mounted has lost nothing. */
     g_autofree char *root = g_build_filename(fixture->directory, "vm", nullptr);
     g_autoptr(GError) error = nullptr;
