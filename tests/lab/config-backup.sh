@@ -55,7 +55,9 @@ is "$(as_ada /storage/peek -X PUT -d content-dirs=snippets=config)" "*only root*
 n pvesm remove peek
 run_job --config-dir /nowhere
 soon 60 "*cannot back up the configuration*/nowhere*" "a failure is reported" n sh -c 'pvecm doctor || true'
-n pvesh set /cluster/backup/config --config-dir $dir
+quietly n pvesh set /cluster/backup/config --node node2
+is "$(n pvesh create /cluster/backup/config/run 2>&1; echo "exit $?")" "*node 'node2'*/nowhere*exit [1-9]*" "also to a user who runs the job now from another node"
+n pvesh set /cluster/backup/config --config-dir $dir --delete node
 
 # --- the command
 on node2 sh -c 'echo "# of node2" >> /etc/network/interfaces'; n sh -c 'echo "# of node1" >> /etc/network/interfaces'

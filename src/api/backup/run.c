@@ -13,6 +13,7 @@
  * part, and this task only follows the job's state. */
 
 constexpr int64_t POLL_MS = 250;
+constexpr int UNREACHABLE_MS = 60'000;
 constexpr int LAST_HOOK_WAIT_MS = 60'000;
 
 typedef struct {
@@ -85,21 +86,15 @@ await_result(ApiCall *call, const char *id, int64_t run_s, GError **error)
     return nullptr;
 }
 
-/* quorate-schedd starts this too, and whichever is later finds the archive or the other's claim.
- * Here its result is known. */
-static bool
-save_config(ApiCall *call, const QSection *job, int64_t run_s, GError **error)
+/* Only the node that saves the configuration knows when that is done. */
+static JsonNode *
+run_on_node(ApiCall *call, const char *id, const char *node, GError **error)
 {
-    const char *node = q_section_get(job, "node", nullptr);
+    static const OpsTaskWait how = { .poll_ms = POLL_MS, .unreachable_ms = UNREACHABLE_MS };
+    g_autofree char *path = g_strdup_printf("/cluster/backup/%s/run", id);
 
-    if (!backup_job_saves_config(job)) {
-        return true;
-    }
-    if (node != nullptr) {
-        api_log(call, "node '%s' saves the configuration; the job's state reports a failure", node);
-        return true;
-    }
-    return config_backup_for_job(api_ops(call), job, run_s, error);
+    api_log(call, "backup job '%s' runs in a task of node '%s'", id, node);
+    return ops_post(api_ops(call), node, path, nullptr, &how, error) ? q_json_node_null() : nullptr;
 }
 
 static JsonNode *
@@ -112,12 +107,22 @@ run_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GError) unsaved = nullptr;
     int64_t run_s = 0;
 
-    if (job == nullptr || !backup_schedule_begin_now(cfs, job, &run_s, error)) {
+    if (job == nullptr) {
+        return nullptr;
+    }
+    const char *node = q_section_get(job, "node", call->node);
+    if (backup_job_saves_config(job) && strcmp(node, call->node) != 0) {
+        return run_on_node(call, args->id, node, error);
+    }
+    if (!backup_schedule_begin_now(cfs, job, &run_s, error)) {
         return nullptr;
     }
     api_log(call, "backup job '%s' has begun; each node does its part in a task of its own",
             args->id);
-    save_config(call, job, run_s, &unsaved);
+    /* quorate-schedd starts this too; the later one finds the archive or the other's claim. */
+    if (backup_job_saves_config(job)) {
+        config_backup_for_job(api_ops(call), job, run_s, &unsaved);
+    }
     g_autoptr(BackupJobState) ended = await_result(call, args->id, run_s, error);
     if (ended == nullptr) {
         return nullptr;
