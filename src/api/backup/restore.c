@@ -231,6 +231,16 @@ api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error)
 }
 
 /* @restore: (inout): a rehearsal gets its ID. @present: (out) (transfer full) (nullable) */
+/* The user has not named a temporary ID, so an error that names it would be withheld. */
+static bool
+check_temporary_privileges(ApiCall *call, const ApiRestore *restore, GError **error)
+{
+    return check_vm_privileges(call, restore, NULL, NULL)
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "Permission check failed: a rehearsal needs VM.Allocate and VM.PowerMgmt "
+                          "on a free ID, or on its pool. Pass such an ID as vmid");
+}
+
 static bool
 check_request(ApiCall *call, ApiRestore *restore, GuestFile **present, GError **error)
 {
@@ -244,7 +254,8 @@ check_request(ApiCall *call, ApiRestore *restore, GuestFile **present, GError **
                                                  error))
            && qemu_check_storage(call, restore->vm.storage, error)
            && vm_restore_find_present(api_ops(call), &restore->vm, present, error)
-           && check_vm_privileges(call, restore, *present, error);
+           && (restore->vm.rehearses ? check_temporary_privileges(call, restore, error)
+                                     : check_vm_privileges(call, restore, *present, error));
 }
 
 static VmRestorePlan *
@@ -304,7 +315,7 @@ rehearse(ApiCall *call, ApiRestore *restore, VmRestorePlan *plan, GError **error
             return false;
         }
         plan->args.vmid = restore->vm.vmid;
-        if (!check_vm_privileges(call, restore, NULL, error) || !check_plan(call, plan, error)) {
+        if (!check_temporary_privileges(call, restore, error) || !check_plan(call, plan, error)) {
             return false;
         }
         if (vm_rehearse(api_ops(call), plan, restore->rehearse_timeout_s, &cause)) {
@@ -317,7 +328,7 @@ rehearse(ApiCall *call, ApiRestore *restore, VmRestorePlan *plan, GError **error
 }
 
 static void
-log_other_vm(ApiCall *call, const VmRestorePlan *plan)
+note_other_vm(ApiCall *call, VmRestorePlan *plan)
 {
     const char *archive = plan->args.archive;
     g_autoptr(JsonObject) identity =
@@ -329,6 +340,7 @@ log_other_vm(ApiCall *call, const VmRestorePlan *plan)
     if (backup_may_be_of_other_vm(plan->set, archive, identity, &unreadable)
         && unreadable == NULL) {
         api_log(call, "note: this backup is of another VM that had the ID %u", plan->args.vmid);
+        plan->is_other_vm = true;
     }
 }
 
@@ -342,7 +354,7 @@ api_restore_run(ApiCall *call, const ApiRestore *request, GError **error)
     if (plan == NULL || restore->vm.rehearses) {
         return plan != NULL && rehearse(call, restore, plan, error);
     }
-    log_other_vm(call, plan);
+    note_other_vm(call, plan);
     int64_t kib_s = api_bandwidth(call, "restore", plan->storages, asked);
     if (restore->vm.is_live) {
         return vm_restore_live(api_ops(call), plan, kib_s, error);

@@ -112,16 +112,29 @@ prepare_key(Restore *restore, const char *key, GError **error)
     return true;
 }
 
-/* The VM must notice that it was set back in time. Replicas tell VMs apart by the creation time. */
+/* Replicas and backups tell VMs apart by this time. With that of the VM that it replaces, another
+ * VM would take those backups for its own, and its retention would delete them. */
+static int64_t
+creation_time_s(const VmRestorePlan *plan)
+{
+    if (plan->present == NULL) {
+        return q_clock_wall_s();
+    }
+    int64_t present_s = guest_created_s(guest_config_main(plan->present->config));
+    if (plan->is_other_vm && present_s == q_clock_wall_s()) {
+        g_usleep(G_USEC_PER_SEC);
+    }
+    return plan->is_other_vm ? q_clock_wall_s() : present_s;
+}
+
+/* The VM must notice that it was set back in time. */
 static void
 renew_identity(const VmRestorePlan *plan)
 {
     GuestSection *section = plan->section;
     const char *generation = guest_get(section, "vmgenid");
     g_autofree char *new_generation = g_uuid_string_random(), *uuid = g_uuid_string_random();
-    int64_t created_s = plan->present != NULL
-                            ? guest_created_s(guest_config_main(plan->present->config))
-                            : q_clock_wall_s();
+    int64_t created_s = creation_time_s(plan);
 
     if (generation != NULL && strcmp(generation, "0") != 0
         && !g_hash_table_contains(plan->args.keys, "vmgenid")) {

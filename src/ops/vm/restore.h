@@ -31,6 +31,7 @@ typedef struct {
                                 * create: "STORAGE:1", "STORAGE:cloudinit" */
     GPtrArray *storages;       /* char *: of the new volumes */
     GuestFile *present;        /* (nullable): the VM that is replaced */
+    bool is_other_vm;          /* the backup is of an earlier VM with the ID of @present */
     struct LiveRestore *live;  /* (nullable): borrowed: the VM starts on overlays */
     bool is_used;              /* a run has begun to change @section */
     JsonObject *pending_bytes; /* (nullable): storage -> what its live copy will write */
