@@ -37,3 +37,9 @@ n qm create 102 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-single --scs
 is "$(run node1 qmrestore "$(newest node1 drill 102)" 102 --force 1 --live-restore 1)" "*restored VM 102*exit 0" "a disk in an I/O thread is restored too"
 has_state 102 running && n qm stop 102 > /dev/null; ok "and its VM runs"
 rm -f "$out"
+
+damage "$(repository /mnt/shared/drill 100)"
+is "$(run node1 qmrestore "$backup" 103 --live-restore 1 --args '-boot reboot-timeout=-1')" "*not complete*exit 1" "a corrupt pack fails a live restore"
+n qm stop 103 > /dev/null && n qm destroy 103 > /dev/null
+is "$(run node1 vzdump 100 --storage drill)" "*has failed verification*exit 0" "the next backup does not build on it"
+is "$(run node1 qmrestore "$(newest node1 drill 100)" --verify)" "*intact*exit 0" "and is intact"

@@ -176,6 +176,13 @@ copy_missing(Run *run, const Side *source, Side *target, GError **error)
     if (!restic_copy(&run->options->copy, source->repository, target->repository, missing,
                      &cause)) {
         run->is_stopped = cause->code == Q_ERROR_BUSY;
+        /* restic has no code for a wrong MAC. Only the source's packs are decrypted. */
+        if (strstr(q_error_quote(cause), "ciphertext verification failed") != nullptr) {
+            restic_damage_record(run->source_store, source->repository->name, 0);
+            return q_wrap_error(error, cause, Q_ERROR_IO,
+                                "repository '%s' of storage '%s' is damaged: back up its VM again",
+                                source->repository->name, run->source_store->id);
+        }
         return q_propagate_error(error, &cause);
     }
     return count_copies(run, source, target, missing, error);

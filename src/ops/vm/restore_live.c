@@ -1,5 +1,6 @@
 #include "ops/vm/restore_live.h"
 #include <string.h>
+#include "backup/extract.h"
 #include "backup/restic/reader.h"
 #include "guest/config/cluster_shutdown.h"
 #include "guest/disk/restore_copy.h"
@@ -10,6 +11,7 @@
 #include "guest/volume/restore_mount.h"
 #include "ops/vm/config.h"
 #include "ops/vm/destroy.h"
+#include "storage/restic/backups.h"
 #include "storage/restic/rehearsals.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -57,6 +59,34 @@ vm_restore_warn_of_loss(Ops *ops, const GuestFile *file, bool destroys)
     }
 }
 
+/* `restic mount` does not report why a read has failed. The reader tells damage from an outage and
+ * records it, so that no later backup builds on it. */
+static void
+examine_backup(Ops *ops, uint32_t vmid, const char *backup, const GError *failure)
+{
+    g_autofree char *path = live_restore_run_path(vmid, "examination");
+    g_autoptr(QFileLock) lock =
+        failure->code == Q_ERROR_IO ? q_file_lock(path, 0, nullptr) : nullptr;
+    g_autoptr(StorageSet) set =
+        lock != nullptr ? storage_set_read(ops_cfs(ops, nullptr), nullptr) : nullptr;
+    g_autoptr(StorageVolume) volume =
+        set != nullptr ? storage_volume_stat(set, backup, nullptr) : nullptr;
+    g_autoptr(GError) cause = nullptr;
+
+    if (volume == nullptr || restic_backup_of(volume)->verification.failed) {
+        return;
+    }
+    ops_log(ops, "checking the backup for damage after this error: %s", failure->message);
+    /* A rehearsal writes to the storage only if there is damage to record. */
+    g_autoptr(BackupArchive) archive = backup_archive_open_unlocked(set, backup, nullptr);
+    if (archive != nullptr
+        && backup_extract(archive, &(BackupExtract){ .say = ops_say, .data = ops }, nullptr)) {
+        ops_log(ops, "the backup is intact");
+    } else if (!vm_restore_verify(ops, backup, 0, false, &cause)) {
+        ops_log(ops, "%s", cause->message);
+    }
+}
+
 /* ------------------------------------------------------------------ a live restore */
 
 static bool
@@ -91,10 +121,16 @@ start_vm(const GuestCall *guest, GError **error)
     return true;
 }
 
+/* @worker: is released after a failure, so that the next attempt need not wait for this task */
 static bool
-copy_disks(Ops *ops, const GuestCall *guest, GError **error)
+copy_disks(Ops *ops, const GuestCall *guest, const char *backup, QFileLock **worker, GError **error)
 {
-    if (!restore_copy_run(guest, error)) {
+    g_autoptr(GError) cause = nullptr;
+
+    if (!restore_copy_run(guest, &cause)) {
+        g_clear_pointer(worker, q_file_unlock);
+        examine_backup(ops, guest->vmid, backup, cause);
+        q_propagate_error(error, &cause);
         return q_prefix_error(error, "the live restore of VM %u is not complete: ", guest->vmid);
     }
     ops_log(ops, "restored VM %u", guest->vmid);
@@ -123,7 +159,7 @@ vm_restore_live(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
                             vmid, cause->message);
     }
     ops_log(ops, "VM %u is running from the backup: copying its disks", vmid);
-    return copy_disks(ops, &guest, error);
+    return copy_disks(ops, &guest, plan->args.archive, &worker, error);
 }
 
 /* ------------------------------------------------------------------ a rehearsal */
@@ -287,6 +323,8 @@ vm_rehearse(Ops *ops, VmRestorePlan *plan, int64_t timeout_s, GError **error)
     if (has_passed) {
         ops_log(ops, "the rehearsal of '%s' has passed", plan->args.archive);
     } else if (exists) {
+        g_clear_pointer(&worker, q_file_unlock);
+        examine_backup(ops, vmid, plan->args.archive, failure);
         q_wrap_error(error, failure, Q_ERROR_IO, "the rehearsal of '%s' has failed: %s",
                      plan->args.archive, failure->message);
     }
@@ -322,5 +360,5 @@ vm_restore_continue(Ops *ops, uint32_t vmid, GError **error)
         return true;
     }
     ops_log(ops, "continuing the live restore of VM %u", vmid);
-    return copy_disks(ops, &guest, error);
+    return copy_disks(ops, &guest, restore->backup, &worker, error);
 }
