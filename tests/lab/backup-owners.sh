@@ -61,6 +61,25 @@ for storage in files chunks; do
 done
 earlier=$(archives node1 files 100 | head -n 1)
 is "$(n pvesm list files 2>&1)" "*'$earlier' is a backup of an earlier VM*" "and so does the command"
+declare -A replaced=([files]=$(newest node1 files 100) [chunks]=$(newest node1 chunks 100))
+is "$(run node1 qmrestore "$earlier" 100 --force)" "*of another VM*exit 0" "the earlier VM is restored over the present one"
+for storage in files chunks; do
+    n vzdump 100 --storage $storage --quiet
+    same "$(content $storage | jq -r '.[] | select(."other-vm" == 1).volid')" "${replaced[$storage]}" \
+        "$storage: the replaced VM's backup is kept, and now the only one that is marked"
+done
+
+# --- damage that a sync sees, and a storage that takes no backups -----------------------------------
+guest_create_idle node1 102 --virtio0 shared:0.002,format=raw > /dev/null &&
+    n dd if=/dev/urandom of="$(path_of node1 102 virtio0)" bs=1M count=2 conv=notrunc status=none &&
+    n pvesm add restic source --repository /mnt/shared/source --password "$password" && n vzdump 102 --storage source --quiet &&
+    n pvesm add restic a-copy --repository /mnt/shared/a-copy --password "$password" && damage "$(repository /mnt/shared/source 102)"
+is "$(run node1 pvesm sync source a-copy)" "*of storage 'source' is damaged*exit 1" "a sync names a corrupt source"
+is "$(run node1 vzdump 102 --storage source)" "*has failed verification*exit 0" "and the next backup does not build on it"
+n pvesm set a-copy --read-only 1; ok "a storage becomes read-only"
+job_advice() { n pvecm verdict --all 1 --output-format json | jq -r '.. | select(.kind? == "no-backup-job" and .vmid == 102) | .command'; }
+soon 30 "*--storage [!a]*" "the verdict advises no job for a read-only storage" job_advice
+n sh -c 'qm destroy 102 --purge && pvesm remove a-copy && pvesm remove source' > /dev/null
 
 # --- the nightly verification -----------------------------------------------------------------------
 state=/etc/pve/priv/restic/chunks.json

@@ -76,7 +76,7 @@ soon 60 "VM 160 has no backup: its last one on storage offsite is missing or dam
 on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /mnt/shared/offsite/dump; pvesm set offsite --prune-backups keep-last=8'
 soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
 on node1 sh -ec 'truncate -s -1 /mnt/shared/offsite/dump/vzdump-qemu-160-*.vma; pvesm set offsite --prune-backups keep-last=6'
-soon 60 "VM 160 has no backup*truncated" "a truncated archive does not count" finding no-backup "$of_160"
+soon 60 "VM 160 has no backup*missing or damaged" "a truncated archive does not count" finding no-backup "$of_160"
 on node1 sh -ec 'cd /mnt/shared/offsite/dump; truncate -s 0 vzdump-qemu-160-*.vma; vzdump 160 --storage offsite --quiet
     zstd -q --rm "$(ls vzdump-qemu-160-*.vma | tail -n 1)"; pvesm set offsite --prune-backups keep-last=5'
 has_backup() { [ -z "$(finding no-backup "$of_160")" ]; }

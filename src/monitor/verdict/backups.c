@@ -19,6 +19,7 @@ backup_storage(const StorageConfig *config, const char *node)
         g_auto(GStrv) content = storage_section_content(section);
 
         if (storage_section_is_disabled(section) || !storage_section_is_on(section, node)
+            || q_section_get_bool(section, "read-only", false)
             || !g_strv_contains((const char *const *)content, "backup")) {
             continue;
         }
