@@ -299,6 +299,7 @@ zip_add(Bundle *bundle, const BundleEntry *entry, GError **error)
         bundle->size_bytes = strlen(content);
     }
     bundle->open.name = g_strconcat(entry->path, S_ISDIR(entry->mode) ? "/" : "", nullptr);
+    g_strdelimit(bundle->open.name, "\\", '_'); /* unpackers on Windows take it for a separator */
     bundle->open.mode = entry->mode;
     bundle->open.mtime_s = entry->mtime_s;
     bundle->open.crc = (uint32_t)crc32_z(0, (const uint8_t *)content, strlen(content));

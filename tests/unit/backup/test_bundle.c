@@ -111,13 +111,15 @@ test_zip(void)
 
     begin(&archive, BUNDLE_ZIP);
     add_all_types(&archive);
+    add(&archive, (BundleEntry){ "d/..\\..\\x", S_IFREG | 0600 });
     check(&archive,
           PYTHON "[print(repr(i.filename), oct(i.external_attr >> 16), len(z.read(i)), "
                  "i.date_time[:4]) for i in z.infolist()]' $0",
           "'d/' 0o40750 0 (1980, 1, 1, 0)\n"
           "'d/a\\nb' 0o100644 513 (1980, 1, 1, 0)\n"
           "'d/link' 0o120777 2 (1980, 1, 1, 0)\n"
-          "'d/empty' 0o104755 0 (2027, 1, 15, 8)\n");
+          "'d/empty' 0o104755 0 (2027, 1, 15, 8)\n"
+          "'d/.._.._x' 0o100600 0 (1980, 1, 1, 0)\n");
 }
 
 static void
