@@ -38,7 +38,10 @@ async function loadEntries(backup: Backup, filepath: string, signal: AbortSignal
     }
 }
 
-/** A link, so that the browser streams the file to disk. */
+/**
+ * A link, so that the browser streams the file to disk. It opens a tab, which shows the node's error if there is one.
+ * With the attribute `download`, Chromium would ignore the user's exception for the cluster's certificate.
+ */
 function DownloadLink({ backup, entry, tar }: { backup: Backup; entry: Entry; tar: boolean }) {
     const { node, storage, volume } = backup;
     const query = new URLSearchParams({ volume, filepath: entry.filepath, tar: tar ? '1' : '0' });
@@ -47,7 +50,7 @@ function DownloadLink({ backup, entry, tar }: { backup: Backup; entry: Entry; ta
         <a
             class="button quiet"
             href={`/api2/json/nodes/${node}/storage/${storage}/file-restore/download?${query}`}
-            download
+            target="_blank"
             title={label}
             aria-label={label}
         >
@@ -69,7 +72,7 @@ const columns = (backup: Backup, tar: boolean, open: (entry: Entry) => void): Co
         title: t('Name'),
         value: (row) => row.text,
         cell: (row) => (
-            <span class="with-icon" title={row.text}>
+            <span class="with-icon wrap" title={row.text}>
                 <Icon name={row.type === 'v' ? 'disk' : row.leaf ? 'template' : 'folder'} />
                 {row.leaf ? (
                     <span>
@@ -77,7 +80,7 @@ const columns = (backup: Backup, tar: boolean, open: (entry: Entry) => void): Co
                         {row.target !== undefined && <span class="muted"> → {row.target}</span>}
                     </span>
                 ) : (
-                    <button type="button" class="link" onClick={() => open(row)}>
+                    <button type="button" class="link wrap" onClick={() => open(row)}>
                         {row.text}
                     </button>
                 )}

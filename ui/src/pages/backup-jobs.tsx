@@ -225,9 +225,13 @@ function selectionText(job: Job): string {
 function Result({ job }: { job: Job }) {
     const result = job['last-result'];
     if (job.pending) return <State of="busy" text={t('{n} {n:VM is|VMs are} pending', { n: job.pending })} />;
-    if (!job.enabled) return <State of="disabled" />;
-    if (result === undefined) return <State of="idle" text={t('not run yet')} />;
-    return result === 'OK' ? <State of="ok" /> : <State of="error" text={result} />;
+    const last = result === 'OK' ? <State of="ok" /> : result && <State of="error" text={result} />;
+    if (job.enabled) return last || <State of="idle" text={t('not run yet')} />;
+    return (
+        <>
+            <State of="disabled" /> {last}
+        </>
+    );
 }
 
 function Actions({ job, reload }: { job: Job; reload: () => void }) {

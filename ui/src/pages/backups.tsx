@@ -149,6 +149,7 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
     {
         key: 'time',
         title: t('Taken'),
+        width: '12rem',
         value: (row) => row.ctime,
         cell: (row) => (
             <span class="with-icon" title={row.volid}>
