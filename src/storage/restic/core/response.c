@@ -16,6 +16,7 @@ typedef struct {
 #define REFUSES "the server refuses it"
 #define IS_BUSY "the server is busy"
 #define IS_FULL "the server is full"
+#define FREE_SPACE "free 100 MiB on it or raise its quota, and run 'pvesm compact'"
 #define HAS_FAILED "the server failed"
 #define CHECK_REGION "check the options region, repository and bucket-lookup"
 #define CHECK_KEYS "check the options username and server-secret"
@@ -28,7 +29,7 @@ static const Failure failures[] = {
     { 0,   "InvalidRegion",                Q_ERROR_DENIED,      false, REFUSES, CHECK_REGION },
     { 0,   "InvalidAccessKeyId",           Q_ERROR_DENIED,      false, REFUSES, CHECK_KEYS },
     { 0,   "SignatureDoesNotMatch",        Q_ERROR_DENIED,      false, REFUSES, "check the options server-secret, region and bucket-lookup" },
-    { 0,   "QuotaExceeded",                Q_ERROR_FULL,        false, IS_FULL },
+    { 0,   "QuotaExceeded",                Q_ERROR_FULL,        false, IS_FULL, FREE_SPACE },
     { 0,   "SlowDown",                     Q_ERROR_UNREACHABLE, true,  IS_BUSY },
     { 0,   "ServiceUnavailable",           Q_ERROR_UNREACHABLE, true,  IS_BUSY },
     { 0,   "OperationAborted",             Q_ERROR_UNREACHABLE, true,  IS_BUSY },
@@ -42,14 +43,14 @@ static const Failure failures[] = {
     { 403, nullptr,                        Q_ERROR_DENIED,      false, REFUSES, CHECK_KEYS ", and whether the server is append-only or read-only" },
     { 404, nullptr,                        Q_ERROR_NOT_FOUND,   false, "not found" },
     { 408, nullptr,                        Q_ERROR_UNREACHABLE, true,  "the upload stalled" },
-    { 413, nullptr,                        Q_ERROR_FULL,        false, IS_FULL },
+    { 413, nullptr,                        Q_ERROR_FULL,        false, IS_FULL, FREE_SPACE },
     { 416, nullptr,                        Q_ERROR_INVALID,     false, "the file is too short" },
     { 429, nullptr,                        Q_ERROR_UNREACHABLE, true,  IS_BUSY },
-    { 500, nullptr,                        Q_ERROR_IO,          true,  HAS_FAILED, "it may be full or read-only" },
+    { 500, nullptr,                        Q_ERROR_IO,          true,  HAS_FAILED, "it may be full or read-only, or its files may belong to another user" },
     { 502, nullptr,                        Q_ERROR_UNREACHABLE, true,  IS_BUSY },
     { 503, nullptr,                        Q_ERROR_UNREACHABLE, true,  IS_BUSY },
     { 504, nullptr,                        Q_ERROR_UNREACHABLE, true,  IS_BUSY },
-    { 507, nullptr,                        Q_ERROR_FULL,        false, IS_FULL },
+    { 507, nullptr,                        Q_ERROR_FULL,        false, IS_FULL, FREE_SPACE },
     { 0,   nullptr,                        Q_ERROR_IO,          false, HAS_FAILED },
 };
 /* clang-format on */
