@@ -62,6 +62,9 @@ is "$(run node1 vzdump 100 --storage vault --prune-backups keep-last=3)" "*virti
     "the next backup reads the lost chunks again"
 dumps "$repo" virtio0 "$disk" raw && same "$(states)" "ok - -" "which completes the damaged one too"
 
+n sh -c 'rm "$0"/catalog/snapshots/*' $vault
+is "$(run node1 pvesm verify vault) $(states)" "*had lost 1 of its records* ok ok ok" "a verification restores a lost record of the catalog"
+
 # The records of a failure, as 0.5.0 wrote them after an outage.
 stock $vault/catalog tag --quiet --add failed=UPID > /dev/null && n sh -c 'echo "{\"$0\":{\"failed\":true}}" > /etc/pve/priv/restic/vault.json' "${repo##*/}"
 same "$(states)" "failed failed failed" "a failed repository marks its backups"

@@ -10,6 +10,8 @@
 #include "storage/restic/core/lock.h"
 #include "sys/clock.h"
 
+#define OWN_MARK "backed up "
+
 enum { WATCH_US = 60 * G_USEC_PER_SEC };
 
 static ResticName
@@ -80,7 +82,7 @@ typedef enum { FATE_UNKNOWN, FATE_DESTROYED, FATE_EXISTS } Fate;
 static char *
 own_mark(const char *series)
 {
-    return g_strconcat("backed up ", series, NULL);
+    return g_strconcat(OWN_MARK, series, NULL);
 }
 
 static bool
@@ -105,6 +107,24 @@ restic_site_record_backup(CfsClient *cfs, const QSection *section, uint32_t vmid
     g_autofree char *mark = own_mark(name.series);
     return is_marked(state, name.series)
            || restic_state_store(cfs, q_section_id(section), mark, q_json_node_int(1), error);
+}
+
+int
+restic_site_restore_records(ResticCatalog *catalog, GError **error)
+{
+    g_autoptr(JsonObject) state = restic_state_read(catalog->repository->store->id, error);
+    g_autoptr(GList) members = state != nullptr ? json_object_get_members(state) : nullptr;
+    int total = state != nullptr ? 0 : -1;
+
+    for (const GList *member = members; member != nullptr && total >= 0; member = member->next) {
+        const char *name = member->data;
+        int count = g_str_has_prefix(name, OWN_MARK)
+                        ? restic_catalog_restore_records(catalog, name + strlen(OWN_MARK), error)
+                        : 0;
+
+        total = count >= 0 ? total + count : -1;
+    }
+    return total;
 }
 
 static Fate

@@ -21,6 +21,9 @@ void restic_site_describe(ResticSnapshot *snapshot, JsonObject *request);
 bool restic_site_record_backup(CfsClient *cfs, const QSection *section, uint32_t vmid,
                                GError **error) Q_MUST_CHECK;
 
+/** restic_site_restore_records: restic_catalog_restore_records() for each of those VMs. */
+int restic_site_restore_records(ResticCatalog *catalog, GError **error);
+
 /** restic_site_record_destroyed: marks the repositories of those VMs that are destroyed, so that a
  *  recovery leaves them out. Their backups stay. */
 bool restic_site_record_destroyed(CfsClient *cfs, const QSection *section,

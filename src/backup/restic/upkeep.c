@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/salvage.h"
+#include "backup/restic/site.h"
 #include "notify/notify.h"
 #include "storage/backup.h"
 #include "storage/restic/backups.h"
@@ -433,6 +434,20 @@ has_vm(const Run *run, GError **error)
                        run->store->id, run->options->vmid);
 }
 
+/* Without its record, the backups of a repository are neither listed nor verified. */
+static bool
+restore_records(Run *run, GError **error)
+{
+    int count = run->store->read_only ? 0 : restic_site_restore_records(run->catalog, error);
+
+    if (count > 0) {
+        restic_task_log(&run->log, RESTIC_WARNING,
+                        "'" RESTIC_CATALOG "' had lost %d of its records: check the storage",
+                        count);
+    }
+    return count >= 0;
+}
+
 bool
 restic_verify(const ResticUpkeep *upkeep, GError **error)
 {
@@ -443,10 +458,15 @@ restic_verify(const ResticUpkeep *upkeep, GError **error)
         || (upkeep->removes_damage && !restic_store_check_deletable(run.store, error))) {
         return false;
     }
+    bool has_records = upkeep->vmid != 0 || restore_records(&run, &cause);
     guint failures = verify_entries(&run);
-    if (upkeep->vmid == 0 && !run.is_stopped && !check_catalog(&run, &cause)) {
-        restic_task_log(&run.log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s",
-                        cause->message);
+    if (!has_records || (upkeep->vmid == 0 && !run.is_stopped && !check_catalog(&run, &cause))) {
+        restic_task_log(&run.log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s%s",
+                        cause->message,
+                        cause->code == Q_ERROR_INVALID
+                            ? "; on the server, delete its empty files, run 'restic rebuild-index' "
+                              "in it, and 'restic forget' each snapshot that 'restic check' names"
+                            : "");
         failures++;
     }
     if (run.is_stopped) {

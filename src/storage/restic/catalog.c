@@ -322,6 +322,47 @@ restic_catalog_open_repository(ResticStore *store, const char *name, GError **er
     }
 }
 
+static bool
+has_entry(const ResticCatalog *catalog, const char *text)
+{
+    for (guint i = 0; i < catalog->entries->len; i++) {
+        if (strcmp(((const ResticEntry *)catalog->entries->pdata[i])->text, text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int
+restic_catalog_restore_records(ResticCatalog *catalog, const char *series, GError **error)
+{
+    const ResticEntry *newest = restic_catalog_newest(catalog, series);
+    unsigned known = newest != nullptr ? newest->name.generation : 0;
+    ResticName name;
+    int count = 0;
+
+    for (bool has_next = restic_name_parse(series, &name); has_next; name.generation++) {
+        g_autofree char *text = restic_name_text(&name);
+
+        if (has_entry(catalog, text)) {
+            continue;
+        }
+        g_autoptr(ResticRepository) repository =
+            restic_repository_open(catalog->repository->store, text, nullptr);
+        g_autoptr(GArray) snapshots = repository != nullptr
+                                          ? restic_repository_list(repository, "snapshots", nullptr)
+                                          : nullptr;
+        if (snapshots != nullptr && snapshots->len > 0) {
+            if (!add_entry(catalog, text, &name, error)) {
+                return -1;
+            }
+            count++;
+        }
+        has_next = repository != nullptr || name.generation < known;
+    }
+    return count;
+}
+
 ResticRepository *
 restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **error)
 {

@@ -47,6 +47,10 @@ ResticRepository *restic_catalog_open_repository(ResticStore *store, const char 
 ResticRepository *restic_catalog_target(ResticCatalog *catalog, const ResticName *first,
                                         GError **error);
 
+/** restic_catalog_restore_records: records those repositories of @series that have backups, but
+ *  whose record is lost. Returns: their number, or -1 */
+int restic_catalog_restore_records(ResticCatalog *catalog, const char *series, GError **error);
+
 /** restic_catalog_lock: the shared lock. Waits a minute for a check or a prune. */
 ResticLock *restic_catalog_lock(const ResticCatalog *catalog, GError **error);
 
