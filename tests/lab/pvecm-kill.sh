@@ -76,7 +76,8 @@ on node1 pvecm delnode node2 > /dev/null 2>&1
 ok "the entry that was left can be taken out by hand"
 
 kill_at files
-is "$(add)" "*undoing an interrupted join*successfully added node 'node2' to cluster." "a new add cleans up and joins"
+is "$(add)" "*undoing an interrupted join*join is undone*get a new token*" "a new add cleans up, which makes its token invalid"
+is "$(add)" "*successfully added node 'node2' to cluster." "with a new token it joins"
 is "$(on node2 cat /etc/pve/written)" off "with the cluster's tree"
 
 kill_vote() { on node1 pvecm status | grep -q 'Total votes: *2'; }

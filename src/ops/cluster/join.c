@@ -196,7 +196,9 @@ trust(Join *join, GError **error)
         join_client_trust(join->client, args->fingerprint);
         return pki_fingerprint_same(shown, args->fingerprint)
                || q_set_error(error, Q_ERROR_DENIED,
-                              "'%s' has an unexpected certificate: fingerprint %s, not %s",
+                              "'%s' has an unexpected certificate: fingerprint %s, not %s. If the "
+                              "cluster has replaced its keys since, as it does when a join is "
+                              "undone, get a new token or fingerprint from a member",
                               args->hostname, shown, args->fingerprint);
     }
     g_autofree char *question = g_strdup_printf(
