@@ -182,7 +182,8 @@ def member_proof(node):
 def read_everything(api):
     QUERIES["*/sealed-conf"] = [f"node=node2&proof={member_proof('node2')}"]
     for template, verbs in paths.items():
-        if "get" not in verbs or template == "/cluster/events":
+        # A restore of files boots an appliance. tests/lab/file-restore-short.sh checks those responses.
+        if "get" not in verbs or template == "/cluster/events" or "/file-restore/" in template:
             continue
         queries = next((forms for pattern, forms in QUERIES.items() if fnmatch.fnmatchcase(template, pattern)), [""])
         bodies = [api.call("GET", path, query)[1] for path in api.expand(template) for query in queries]
