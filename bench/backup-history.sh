@@ -22,7 +22,7 @@ rows_history() {
             n sh -c 'dd if=/dev/urandom of="$(pvesm path "local:$0/vm-$0-disk-0.raw")" bs=1M count=2 conv=notrunc status=none' $vmid &&
             n qm start $vmid > /dev/null && far_backup $vmid > /dev/null && far_backup $vmid > /dev/null
     done
-    n sh -c 'cd "$1" && "$0" "$1" ./*-vm-207-* 1341' "$QUORATE_BUILD/$target" "$dir/far/site" && far_backup 206 > /dev/null
+    n sh -c 'cd "$1" && "$0" "$1" ./*-vm-207-* 1341' "$(realpath "$QUORATE_BUILD/$target")" "$dir/far/site" && far_backup 206 > /dev/null
     read -r count ms < <(far_backup 207)
     echo "# with 1,341 backups that the node has not cached: $count requests, $ms ms"
     same "$(n pvesm list far --vmid 207 | grep -c backup/vm)" 1344 "a VM has 1,344 backups" || return

@@ -16,7 +16,7 @@ measure() {
     read -r "cpu_ms[$1]" "elapsed_ms[$1]" "stored_kib[$1]" < <(n bash -c "$peers"'
         now() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
         cpu() { echo $(($(awk "/^usage_usec/ { print int(\$2 / 1000) }" "$usage") - $(awk "{ print (\$14 + \$15) * 10 }" "$qemu"))); }
-        size() { du -sk --apparent-size . | cut -f 1; }
+        size() { du -sk --apparent-size --exclude=reserve . | cut -f 1; }
         usage=$(findmnt -nft cgroup2 -o TARGET)/cpu.stat qemu=/proc/$(cat /run/qemu-server/200.pid)/stat
         before=$(size) used=$(cpu) start=$(now)
         eval "$1" > "$2/log" 2>&1 || { cat "$2/log" >&2; exit 1; }
