@@ -1,6 +1,6 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
-  'base',
+  'base', 'runner/core',
   'cfs/core', 'cluster/core', 'guest/operation/core',
   'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
@@ -12,7 +12,7 @@ folders = [
   'history/core', 'history/store',
   'rpc', 'netdev', 'host', 'cluster', 'witness',
   'cfs/client', 'cfs/store', 'cfs/host', 'cfs/fuse', 'cfs/daemon', 'cfs',
-  'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block',
+  'runner', 'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block',
   'guest/confine', 'guest/qemu', 'guest/config', 'guest/fault', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest/migrate', 'guest', 'guest/node',
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',

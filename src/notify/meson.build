@@ -1,4 +1,4 @@
-notify_deps = [sys_dep, cfs_dep, access_core_dep, notify_core_dep]
+notify_deps = [sys_dep, cfs_dep, runner_dep, access_core_dep, notify_core_dep]
 notify = static_library('notify',
   'delivery.c', 'dispatch.c', 'election.c', 'notify.c', 'outage.c', 'queue.c', 'send.c', 'service.c', 'store.c',
   dependencies: notify_deps)
