@@ -8,7 +8,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 
-enum { TICK_US = 10 * G_USEC_PER_SEC, INTERVAL_MS = 6 * 3600 * 1000 };
+enum { INTERVAL_MS = 6 * 3600 * 1000 };
 
 typedef struct {
     CfsClient *cfs;
@@ -119,10 +119,10 @@ check_vm(const Audit *audit, const BackupAge *age)
 }
 
 static bool
-check_all(CfsClient *cfs)
+check_all(CfsClient *cfs, GError **error)
 {
-    g_autoptr(GPtrArray) ages = backup_ages(cfs, NULL);
-    g_autoptr(StorageSet) set = ages != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GPtrArray) ages = backup_ages(cfs, error);
+    g_autoptr(StorageSet) set = ages != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GHashTable) listings =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, listing_free);
     Audit audit = { cfs, set, listings };
@@ -156,41 +156,42 @@ recorded_damage(const char *storage_cfg)
     return g_string_free(all, FALSE);
 }
 
-static gpointer
-run_audit(gpointer program)
+/* What the last complete check was based on. */
+typedef struct {
+    char *damage;
+    uint64_t version; /* of storage.cfg */
+    int64_t until_ms;
+} Checked;
+
+static bool
+check_if_due(JobRun *run, GError **error)
 {
-    g_autoptr(CfsClient) cfs = NULL;
-    g_autofree char *checked_damage = nullptr;
-    uint64_t checked_version = 0;
-    int64_t due_ms = 0;
+    Checked *checked = run->data;
+    uint64_t version = 0;
+    g_autofree char *text = cfs_read_or_empty(run->cfs, "storage.cfg", &version, error);
 
-    for (;;) {
-        uint64_t version = 0;
-
-        g_usleep(TICK_US);
-        cfs = cfs != NULL ? cfs : cfs_client_connect(program, NULL);
-        g_autofree char *text = cfs != NULL && cfs_quorate(cfs, NULL)
-                                    ? cfs_read_or_empty(cfs, "storage.cfg", &version, NULL)
-                                    : NULL;
-        if (text == NULL) {
-            g_clear_pointer(&cfs, cfs_client_free);
-            continue;
-        }
-        g_autofree char *damage = recorded_damage(text);
-        if ((version != checked_version || g_strcmp0(damage, checked_damage) != 0
-             || q_clock_mono_ms() >= due_ms)
-            && check_all(cfs)) {
-            g_free(checked_damage);
-            checked_damage = g_steal_pointer(&damage);
-            checked_version = version;
-            due_ms = q_clock_mono_ms() + INTERVAL_MS;
-        }
+    if (text == nullptr) {
+        return false;
     }
-    return NULL;
+    g_autofree char *damage = recorded_damage(text);
+    if (version == checked->version && g_strcmp0(damage, checked->damage) == 0
+        && q_clock_mono_ms() < checked->until_ms) {
+        return true;
+    }
+    if (!check_all(run->cfs, error)) {
+        return false;
+    }
+    g_free(checked->damage);
+    *checked = (Checked){ g_steal_pointer(&damage), version, q_clock_mono_ms() + INTERVAL_MS };
+    return true;
 }
 
-void
-backup_audit_start(const char *program)
-{
-    g_thread_unref(g_thread_new("backup-audit", run_audit, (char *)program));
-}
+const JobRow backup_audit_job = {
+    .name = "backup-audit",
+    .action = "check that the backups still exist",
+    .run = check_if_due,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = 10 * 1000,
+    .deadline_ms = 3600 * 1000,
+    .data_bytes = sizeof(Checked),
+};

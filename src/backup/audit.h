@@ -1,5 +1,5 @@
 #pragma once
+#include "runner/runner.h"
 
 /* Checks that the last backup of each VM still exists: its storage may be erased or removed. */
-
-void backup_audit_start(const char *program); /* in a thread */
+extern const JobRow backup_audit_job;

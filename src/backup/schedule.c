@@ -3,7 +3,6 @@
 #include <syslog.h>
 #include "access/core/user_cfg.h"
 #include "backup/ages.h"
-#include "backup/audit.h"
 #include "backup/cancel.h"
 #include "backup/config_job.h"
 #include "backup/jobs.h"
@@ -11,7 +10,6 @@
 #include "backup/report.h"
 #include "backup/task.h"
 #include "backup/task_note.h"
-#include "backup/tracking_sweep.h"
 #include "base/plural.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
@@ -25,7 +23,7 @@
 #define MISSED "has no repeat-missed, and a node was offline, so it has not backed up VM"
 
 enum {
-    TICK_US = 1000 * 1000,
+    TICK_MS = 1000,
     RESTART_MS = 10000, /* between two tasks for the same run of a job */
     SWEEP_MS = 10000,   /* between two searches for destroyed VMs and deleted jobs */
     BEGIN_WAIT_MS = 5000,
@@ -467,7 +465,7 @@ remove_orphaned_states(const Schedule *schedule)
     }
 }
 
-/* ------------------------------------------------------------------ the threads */
+/* ------------------------------------------------------------------ the background jobs */
 
 static void
 visit_job(Schedule *schedule, const QSection *job, bool sweeps)
@@ -496,66 +494,65 @@ visit_job(Schedule *schedule, const QSection *job, bool sweeps)
     }
 }
 
-static void
-visit_jobs(Schedule *schedule)
+static bool
+visit_jobs(JobRun *run, GError **error)
 {
-    g_autoptr(QSectionConfig) config = backup_jobs_read(schedule->cfs, NULL);
-    g_autoptr(GPtrArray) jobs = config != NULL ? backup_jobs_list(config) : NULL;
-    bool sweeps = q_clock_mono_ms() - schedule->swept_ms >= SWEEP_MS;
+    Schedule *schedule = run->data;
 
-    if ((sweeps || (jobs != NULL && jobs->len > 0)) && !guest_import_check(schedule->cfs, NULL)) {
-        schedule->quorate_since_s = 0;
-        return;
+    if (schedule->starts == NULL) {
+        schedule->starts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        schedule->config_runs = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        schedule->invalid = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     }
-    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+    schedule->cfs = run->cfs;
+    if (run->is_resumed || schedule->quorate_since_s == 0
+        || schedule->quorate_since_s > q_clock_wall_s()) {
+        schedule->quorate_since_s = q_clock_wall_s();
+    }
+    g_autoptr(QSectionConfig) config = backup_jobs_read(run->cfs, error);
+    if (config == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    bool sweeps = q_clock_mono_ms() - schedule->swept_ms >= SWEEP_MS;
+    if (!guest_import_check(run->cfs, NULL)) {
+        schedule->quorate_since_s = 0;
+        return true;
+    }
+    for (guint i = 0; i < jobs->len; i++) {
         visit_job(schedule, jobs->pdata[i], sweeps);
     }
     if (sweeps) {
         schedule->swept_ms = q_clock_mono_ms();
         remove_orphaned_states(schedule);
     }
+    run->again_ms = jobs->len == 0 ? SWEEP_MS : 0;
+    return true;
 }
 
-static gpointer
-run_jobs(gpointer program)
+const JobRow backup_schedule_job = {
+    .name = "backup-jobs",
+    .action = "run the backup jobs",
+    .run = visit_jobs,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = TICK_MS,
+    .deadline_ms = 5 * 60 * 1000,
+    .paths = { BACKUP_JOBS_FILE },
+    .settle_ms = TICK_MS,
+    .data_bytes = sizeof(Schedule),
+};
+
+static bool
+report_dead_tasks(JobRun *run, GError **error)
 {
-    Schedule schedule = { .starts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
-                          .config_runs =
-                              g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
-                          .invalid = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
-
-    for (;; g_usleep(TICK_US)) {
-        if (schedule.cfs == NULL) {
-            schedule.cfs = cfs_client_connect(program, NULL);
-        }
-        if (schedule.cfs == NULL || !cfs_quorate(schedule.cfs, NULL)) {
-            g_clear_pointer(&schedule.cfs, cfs_client_free);
-            schedule.quorate_since_s = 0;
-            continue;
-        }
-        if (schedule.quorate_since_s == 0 || schedule.quorate_since_s > q_clock_wall_s()) {
-            schedule.quorate_since_s = q_clock_wall_s();
-        }
-        visit_jobs(&schedule);
-    }
-    return NULL;
+    backup_task_notes_report();
+    return true;
 }
 
-/* Also without quorum. */
-static gpointer
-run_cleanup(gpointer program)
-{
-    for (;; g_usleep(TICK_US)) {
-        backup_task_notes_report();
-    }
-    return NULL;
-}
-
-void
-backup_schedule_start(const char *program)
-{
-    g_thread_unref(g_thread_new("backup-jobs", run_jobs, (char *)program));
-    g_thread_unref(g_thread_new("backup-cleanup", run_cleanup, (char *)program));
-    backup_tracking_sweep_start(program);
-    backup_audit_start(program);
-}
+const JobRow backup_cleanup_job = {
+    .name = "backup-cleanup",
+    .run = report_dead_tasks,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = TICK_MS,
+    .deadline_ms = 60 * 1000,
+};

@@ -1,12 +1,10 @@
 #pragma once
 #include "base/section_config.h"
-#include "cfs/client/client.h"
+#include "runner/runner.h"
 
-/*
- * quorate-schedd's part of backups. Each second it begins the runs of jobs that are due, starts a
- * task for the pending VMs of this node, and cleans up after workers that have died.
- */
-void backup_schedule_start(const char *program); /* runs as long as the process */
+/* Each second, begins the runs of jobs that are due, and starts a task for this node's VMs. */
+extern const JobRow backup_schedule_job;
+extern const JobRow backup_cleanup_job; /* reports the tasks that have died */
 
 /** backup_schedule_check_idle: Errors: Q_ERROR_BUSY if an online node has a pending VM of the job
  */

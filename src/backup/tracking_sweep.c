@@ -6,8 +6,6 @@
 #include "guest/volume/disks.h"
 #include "storage/restic/store.h"
 
-enum { TICK_US = 30 * G_USEC_PER_SEC };
-
 /* Returns: (transfer full) (element-type utf8): of all storages of the type restic */
 static GPtrArray *
 storage_tokens(StorageSet *set)
@@ -77,8 +75,8 @@ sweep_vm(CfsClient *cfs, StorageSet *set, GPtrArray *known, uint32_t vmid)
     }
 }
 
-static void
-sweep(const char *program)
+static bool
+sweep(JobRun *run, GError **error)
 {
     g_autoptr(GArray) vmids = guest_changes_guests();
 
@@ -87,28 +85,20 @@ sweep(const char *program)
             g_array_remove_index_fast(vmids, i - 1);
         }
     }
-    g_autoptr(CfsClient) cfs = vmids->len > 0 ? cfs_client_connect(program, NULL) : NULL;
-    g_autoptr(StorageSet) set =
-        cfs != NULL && cfs_quorate(cfs, NULL) ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(StorageSet) set = vmids->len > 0 ? storage_set_read(run->cfs, error) : NULL;
     g_autoptr(GPtrArray) known = set != NULL ? storage_tokens(set) : NULL;
 
     for (guint i = 0; known != NULL && i < vmids->len; i++) {
-        sweep_vm(cfs, set, known, g_array_index(vmids, uint32_t, i));
+        sweep_vm(run->cfs, set, known, g_array_index(vmids, uint32_t, i));
     }
+    return set != NULL || vmids->len == 0;
 }
 
-static gpointer
-run_sweeps(gpointer program)
-{
-    for (;;) {
-        g_usleep(TICK_US);
-        sweep(program);
-    }
-    return NULL;
-}
-
-void
-backup_tracking_sweep_start(const char *program)
-{
-    g_thread_unref(g_thread_new("backup-bitmaps", run_sweeps, (char *)program));
-}
+const JobRow backup_tracking_sweep_job = {
+    .name = "backup-bitmaps",
+    .action = "remove unused dirty bitmaps",
+    .run = sweep,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = 30 * 1000,
+    .deadline_ms = 10 * 60 * 1000,
+};

@@ -14,10 +14,11 @@ enum {
     RISKS_MAX = 150,   /* keeps the status key below its size limit */
 };
 
-struct OutageRisks {
-    GAsyncQueue *stop;
-    GThread *thread;
-};
+/* The last published scan. */
+typedef struct {
+    GBytes *vmids;
+    int64_t until_ms;
+} Scan;
 
 /* Returns: (element-type uint32_t): the VMs that run under a lease */
 static GArray *
@@ -92,54 +93,34 @@ find_risks(CfsClient *cfs, const GArray *vmids)
     return q_json_object_text(report, Q_JSON_COMPACT);
 }
 
-static gpointer
-run_thread(gpointer data)
+static bool
+publish(JobRun *run, GError **error)
 {
-    OutageRisks *risks = data;
-    g_autoptr(GBytes) scanned = g_bytes_new(NULL, 0);
-    int64_t scanned_ms = 0;
-    bool is_published = false;
+    Scan *scan = run->data;
+    g_autoptr(GArray) vmids = guarded_vms();
+    g_autoptr(GBytes) now = g_bytes_new(vmids->data, vmids->len * sizeof(uint32_t));
 
-    while (g_async_queue_timeout_pop(risks->stop, POLL_MS * 1000UL) == NULL) {
-        g_autoptr(GArray) vmids = guarded_vms();
-        g_autoptr(GBytes) now = g_bytes_new(vmids->data, vmids->len * sizeof(uint32_t));
-
-        if (is_published && g_bytes_equal(now, scanned)
-            && q_clock_mono_ms() - scanned_ms < RESCAN_MS) {
-            continue;
-        }
-        g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-lrmd", NULL);
-        g_autofree char *text = cfs != NULL ? find_risks(cfs, vmids) : NULL;
-        g_autofree char *before =
-            cfs != NULL ? cfs_status_get(cfs, cfs_client_node(cfs), RISKS_KEY, NULL) : NULL;
-        is_published =
-            text != NULL
-            && (g_strcmp0(text, before) == 0 || cfs_status_set(cfs, RISKS_KEY, text, NULL));
-        g_bytes_unref(scanned);
-        scanned = g_steal_pointer(&now);
-        scanned_ms = q_clock_mono_ms();
+    if (!run->is_resumed && q_clock_mono_ms() < scan->until_ms && g_bytes_equal(now, scan->vmids)) {
+        return true;
     }
-    return NULL;
+    g_autofree char *text = find_risks(run->cfs, vmids);
+    g_autofree char *before = cfs_status_get(run->cfs, NULL, RISKS_KEY, NULL);
+    if (g_strcmp0(text, before) != 0 && !cfs_status_set(run->cfs, RISKS_KEY, text, error)) {
+        return false;
+    }
+    g_bytes_unref(scan->vmids);
+    *scan = (Scan){ g_steal_pointer(&now), q_clock_mono_ms() + RESCAN_MS };
+    return true;
 }
 
-OutageRisks *
-outage_risks_new(void)
-{
-    OutageRisks *risks = g_new0(OutageRisks, 1);
-
-    risks->stop = g_async_queue_new();
-    risks->thread = g_thread_new("outage-risks", run_thread, risks);
-    return risks;
-}
-
-void
-outage_risks_free(OutageRisks *risks)
-{
-    g_async_queue_push(risks->stop, risks);
-    g_thread_join(risks->thread);
-    g_async_queue_unref(risks->stop);
-    g_free(risks);
-}
+const JobRow outage_risks_job = {
+    .name = "outage-risks",
+    .action = "publish which VMs a network outage would kill",
+    .run = publish,
+    .interval_ms = POLL_MS,
+    .deadline_ms = 5 * 60 * 1000,
+    .data_bytes = sizeof(Scan),
+};
 
 JsonArray *
 outage_risks_read(CfsClient *cfs, const char *node)

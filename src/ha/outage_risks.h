@@ -1,14 +1,11 @@
 #pragma once
-#include "cfs/client/client.h"
+#include "runner/runner.h"
 
 /*
  * The HA VMs that a network outage would kill instead of suspending them (S53 to S55). Only a VM's
  * node knows where it writes, so each LRM publishes its list as a status key of cfsd.
  */
-typedef struct OutageRisks OutageRisks;
-
-OutageRisks *outage_risks_new(void); /* keeps this node's list up to date, in a thread */
-void outage_risks_free(OutageRisks *risks);
+extern const JobRow outage_risks_job;
 
 /**
  * outage_risks_read:

@@ -52,8 +52,8 @@ enum {
     CONSOLE_STEP_MS = 50,
     STREAM_SILENCE_S = 150,
     DOWNLOAD_SILENCE_S = 600,
-    HOUSE_S = 60,
-    HOUSE_RETRY_S = 1,
+    HOUSE_MS = 60 * 1000,
+    HOUSE_RETRY_MS = 1000,
 };
 
 /* ------------------------------------------------------------------ in the main loop */
@@ -424,23 +424,18 @@ on_request(HttpRequest *request, gpointer data)
 
 /* Keys and certificates that are missing or old, joins that were interrupted: at the start, as soon
  * as something can be written, then once a minute. */
-static void
-keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+static bool
+keep_house(JobRun *run, GError **failure)
 {
-    Apid *apid = data;
+    Apid *apid = run->data;
+    CfsClient *cfs = run->cfs;
     g_autoptr(GError) error = NULL;
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
 
-    if (cfs == NULL || !cfs_quorate(cfs, NULL)) {
-        g_task_return_boolean(task, FALSE);
-        return;
-    }
     if (!cluster_certs_ensure(cfs, apid->node, NULL, &error)) {
-        q_warn("certificates: %s", error->message);
         if (error->code != Q_ERROR_INVALID) { /* that lasts, so an early retry would not help */
-            g_task_return_boolean(task, FALSE);
-            return;
+            return q_propagate_error(failure, &error);
         }
+        q_warn("certificates: %s", error->message);
         g_clear_error(&error);
     }
     cluster_upkeep(apid->upkeep, cfs, apid->node);
@@ -449,28 +444,18 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     } else if (error != NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
         q_warn("cannot rotate the ticket key: %s", error->message);
     }
-    g_task_return_boolean(task, TRUE);
+    run->again_ms = HOUSE_MS;
+    return true;
 }
 
-static void on_house_kept(GObject *source, GAsyncResult *result, gpointer data);
-
-static gboolean
-on_house_time(gpointer data)
-{
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_house_kept, data);
-
-    g_task_set_task_data(task, data, NULL);
-    g_task_run_in_thread(task, keep_house);
-    return G_SOURCE_REMOVE;
-}
-
-static void
-on_house_kept(GObject *source, GAsyncResult *result, gpointer data)
-{
-    bool done = g_task_propagate_boolean(G_TASK(result), NULL);
-
-    g_timeout_add_seconds(done ? HOUSE_S : HOUSE_RETRY_S, on_house_time, data);
-}
+static const JobRow house_job = {
+    .name = "certificates",
+    .action = "renew this node's certificates",
+    .run = keep_house,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = HOUSE_RETRY_MS,
+    .deadline_ms = 10 * 60 * 1000,
+};
 
 static JsonNode *
 forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
@@ -514,10 +499,12 @@ http_apid_main(void)
         q_err("%s", error->message);
         return 1;
     }
-    on_house_time(&apid);
-    http_session_upkeep_start();
-    http_key_upkeep_start(apid.node);
-    http_rejoin_start(apid.node);
+    Runner *runner = runner_new("quorate-apid", Q_CFS_SOCKET);
+    runner_wake(runner_add(runner, &house_job, &apid), 0);
+    runner_add(runner, &http_session_job, NULL);
+    runner_add(runner, &http_key_job, NULL);
+    runner_add(runner, &http_rejoin_job, NULL);
+    runner_start(runner);
     q_notify("READY=1");
     return q_loop_run();
 }

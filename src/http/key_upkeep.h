@@ -1,5 +1,4 @@
 #pragma once
+#include "runner/runner.h"
 
-/** http_key_upkeep_start: runs rotation_upkeep() in a thread of quorate-apid whenever it is due,
- *  for as long as the process lives. @node must live as long. */
-void http_key_upkeep_start(const char *node);
+extern const JobRow http_key_job; /* runs rotation_upkeep() */

@@ -2,7 +2,6 @@
 #include "cfs/client/queries.h"
 #include "cluster/corosync_conf.h"
 #include "http/forward.h"
-#include "http/upkeep.h"
 #include "ops/cluster/hosts.h"
 #include "ops/cluster/local_edit.h"
 #include "ops/cluster/missed_conf.h"
@@ -169,13 +168,12 @@ is_first_online(const GArray *peers, GHashTable *online, const char *node)
     return false;
 }
 
+/* Returns: the pause until the next step */
 static int
-step(gpointer data)
+step(Rejoin *rejoin, CfsClient *cfs)
 {
-    Rejoin *rejoin = data;
     g_autoptr(GError) error = NULL;
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
-    g_autofree char *text = cfs != NULL ? missed_conf_newest(cfs, NULL) : NULL;
+    g_autofree char *text = missed_conf_newest(cfs, NULL);
     g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
 
     if (conf == NULL || !corosync_conf_node(conf, rejoin->node, NULL)) {
@@ -207,12 +205,22 @@ step(gpointer data)
     return is_quorate ? OFFER_MS : STEP_MS;
 }
 
-void
-http_rejoin_start(const char *node)
+static bool
+run_step(JobRun *run, GError **error)
 {
-    Rejoin *rejoin = g_new0(Rejoin, 1);
+    Rejoin *rejoin = run->data;
 
-    rejoin->node = node;
-    rejoin->contacts = g_hash_table_new(g_str_hash, g_str_equal);
-    http_upkeep_start(CLUSTER_CONF_PATH, step, rejoin);
+    if (rejoin->contacts == NULL) {
+        *rejoin = (Rejoin){ cfs_client_node(run->cfs), g_hash_table_new(g_str_hash, g_str_equal) };
+    }
+    run->again_ms = step(rejoin, run->cfs);
+    return true;
 }
+
+const JobRow http_rejoin_job = {
+    .name = "rejoin",
+    .run = run_step,
+    .deadline_ms = 5 * 60 * 1000,
+    .paths = { CLUSTER_CONF_PATH },
+    .data_bytes = sizeof(Rejoin),
+};

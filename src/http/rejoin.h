@@ -1,4 +1,5 @@
 #pragma once
+#include "runner/runner.h"
 
 /*
  * Corosync exits on a node that was offline while corosync.conf changed, so cfsd never learns of
@@ -6,4 +7,4 @@
  * are not in one ring exchange the file over HTTPS, at once. The file gives no node a vote: weights
  * come from the committed configuration (safety.md S2).
  */
-void http_rejoin_start(const char *node);
+extern const JobRow http_rejoin_job;

@@ -1,20 +1,18 @@
 #include "http/session_upkeep.h"
 #include "access/sessions.h"
-#include "http/upkeep.h"
 
-constexpr int RETRY_MS = 5000;
-
-static int
-keep_sessions(gpointer unused)
+static bool
+keep_sessions(JobRun *run, GError **error)
 {
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", nullptr);
-
     sessions_reload();
-    return cfs != nullptr && sessions_publish(cfs, nullptr) ? 0 : RETRY_MS;
+    return run->cfs == nullptr || sessions_publish(run->cfs, error);
 }
 
-void
-http_session_upkeep_start(void)
-{
-    http_upkeep_start(SESSIONS_FILE, keep_sessions, nullptr);
-}
+const JobRow http_session_job = {
+    .name = "sessions",
+    .action = "publish the ended sessions",
+    .run = keep_sessions,
+    .needs = JOB_NEEDS_NOTHING,
+    .deadline_ms = 2 * 60 * 1000,
+    .paths = { SESSIONS_FILE },
+};

@@ -1,5 +1,6 @@
 #pragma once
+#include "runner/runner.h"
 
-/** http_session_upkeep_start: keeps quorate-apid's list of ended sessions current, and publishes
- *  those that have ended on this node while it had no quorum. */
-void http_session_upkeep_start(void);
+/* Keeps quorate-apid's list of ended sessions current, and publishes those that have ended on this
+ * node while it had no quorum. */
+extern const JobRow http_session_job;

@@ -10,12 +10,11 @@
 
 enum {
     STANDBY_TICKS = 2, /* between two reads of the members by a node that may have to take over */
-    REREAD_TICKS = 20, /* in case the watch is not connected */
-    WATCHED_REREAD_TICKS = 6 * REREAD_TICKS, /* of the queue, while the watch is connected */
+    REREAD_TICKS = 20, /* of the members */
+    QUEUE_REREAD_TICKS = 6 * REREAD_TICKS,
 };
 
 struct NotifyService {
-    char *program;
     CfsClient *cfs;               /* NULL: not connected */
     JsonObject *quorum, *members; /* as last read; NULL: to be read */
     int64_t ticks;
@@ -23,22 +22,14 @@ struct NotifyService {
     NotifyOutage *outage;
     NotifyDeliverer *deliverer;
     int is_sender; /* atomic */
-    bool was_sender, is_watching;
+    bool was_sender;
     char *outage_failure, *spool_failure, *delivery_failure;
 };
 
 void
 notify_log_failure(char **logged, const char *action, const GError *error)
 {
-    if (g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)
-        || g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM)) {
-        return;
-    }
-    if (error != NULL && g_strcmp0(*logged, error->message) != 0) {
-        q_warn("cannot %s, retrying: %s", action, error->message);
-    }
-    g_free(*logged);
-    *logged = error != NULL ? g_strdup(error->message) : NULL;
+    runner_log_failure(logged, action, error);
 }
 
 static void
@@ -55,10 +46,10 @@ work_with_quorum(NotifyService *service, JsonObject *members)
     service->was_sender = is_sender;
     if (!notify_outage_is_sending(service->outage)) {
         notify_queue_take_spool(service->cfs, &spool_error);
-        notify_log_failure(&service->spool_failure, "queue a notification", spool_error);
+        runner_log_failure(&service->spool_failure, "queue a notification", spool_error);
     }
     notify_deliverer_tick(service->deliverer, service->cfs, is_sender, &delivery_error);
-    notify_log_failure(&service->delivery_failure, "process the notification queue",
+    runner_log_failure(&service->delivery_failure, "process the notification queue",
                        delivery_error);
 }
 
@@ -76,34 +67,13 @@ forget_cluster(NotifyService *service)
     notify_deliverer_invalidate(service->deliverer);
 }
 
-static void
-on_change(CfsClient *client, JsonObject *message, gpointer service)
-{
-    forget_cluster(service);
-}
-
-static void
-on_connected(CfsClient *client, gpointer service)
-{
-    ((NotifyService *)service)->is_watching = true;
-    forget_cluster(service);
-}
-
-static void
-on_lost(CfsClient *client, gpointer service)
-{
-    ((NotifyService *)service)->is_watching = false;
-    forget_cluster(service);
-}
-
 static bool
 read_cluster(NotifyService *service)
 {
     CfsClient *cfs = service->cfs;
     bool was_quorate = service->quorum != NULL && q_json_bool(service->quorum, "quorate", false);
 
-    if (!was_quorate
-        || service->ticks % (service->is_watching ? WATCHED_REREAD_TICKS : REREAD_TICKS) == 0) {
+    if (!was_quorate || service->ticks % QUEUE_REREAD_TICKS == 0) {
         notify_deliverer_invalidate(service->deliverer);
     }
     if (!was_quorate || service->ticks % REREAD_TICKS == 0) {
@@ -119,15 +89,16 @@ read_cluster(NotifyService *service)
     return service->members != NULL;
 }
 
-static void
-tick(NotifyService *service)
+static bool
+tick(JobRun *run, GError **unused)
 {
+    NotifyService *service = run->data;
+    CfsClient *cfs = service->cfs = run->cfs;
     g_autoptr(GError) error = NULL;
 
-    if (service->cfs == NULL) {
-        service->cfs = cfs_client_connect(service->program, NULL);
+    if (run->has_changes) {
+        forget_cluster(service);
     }
-    CfsClient *cfs = service->cfs;
     if (cfs != NULL) {
         /* This node's events are sent although its disk has failed. */
         cfs_client_set_relay(cfs, true);
@@ -136,10 +107,9 @@ tick(NotifyService *service)
 
     if (!known) {
         forget_cluster(service);
-        g_clear_pointer(&service->cfs, cfs_client_free);
     } else {
         notify_outage_tick(service->outage, cfs, service->quorum, service->members, &error);
-        notify_log_failure(&service->outage_failure, "report the state of quorum", error);
+        runner_log_failure(&service->outage_failure, "report the state of quorum", error);
     }
     if (known && q_json_bool(service->quorum, "quorate", false)) {
         work_with_quorum(service, service->members);
@@ -147,39 +117,30 @@ tick(NotifyService *service)
         g_atomic_int_set(&service->is_sender, false);
         notify_election_pause(service->election);
     }
+    service->ticks++;
+    return true;
 }
 
-static gpointer
-run(gpointer data)
-{
-    static const char *const watched[] = { NOTIFY_QUEUE_DIR, NOTIFY_LEDGER_FILE,
-                                           NOTIFY_NOTICE_DIR "/" NOTIFY_NOTICE_PREFIX, NULL };
-    NotifyService *service = data;
-    GMainContext *context = g_main_context_new();
-
-    g_main_context_push_thread_default(context);
-    cfs_client_watch(cfs_client_new_async(service->program, on_connected, on_lost, service),
-                     watched, NULL, on_change, service);
-    g_main_context_pop_thread_default(context);
-    for (;; service->ticks++) {
-        while (g_main_context_iteration(context, FALSE)) {
-        }
-        tick(service);
-        g_usleep((gulong)NOTIFY_TICK_MS * 1000);
-    }
-    return NULL;
-}
+/* A change causes no extra tick, because the election counts them. */
+static const JobRow notify_job = {
+    .name = "notify",
+    .run = tick,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = NOTIFY_TICK_MS,
+    .deadline_ms = 2 * 60 * 1000,
+    .paths = { NOTIFY_QUEUE_DIR, NOTIFY_LEDGER_FILE, NOTIFY_NOTICE_DIR "/" NOTIFY_NOTICE_PREFIX },
+    .settle_ms = NOTIFY_TICK_MS,
+};
 
 NotifyService *
-notify_service_start(const char *program)
+notify_service_new(Runner *runner)
 {
     NotifyService *service = g_new0(NotifyService, 1);
 
-    service->program = g_strdup(program);
     service->election = notify_election_new();
     service->outage = notify_outage_new();
     service->deliverer = notify_deliverer_new();
-    g_thread_unref(g_thread_new("notify", run, service));
+    runner_add(runner, &notify_job, service);
     return service;
 }
 

@@ -1,10 +1,10 @@
 #pragma once
-#include "base/error.h"
+#include "runner/runner.h"
 
-/* The notification thread of quorate-schedd. It runs on every node, as long as the process. */
+/* The notification job of quorate-schedd. It runs on every node, as long as the process. */
 typedef struct NotifyService NotifyService;
 
-NotifyService *notify_service_start(const char *program);
+NotifyService *notify_service_new(Runner *runner);
 
 /** notify_service_is_sender: whether this node is quorate and the cluster's sender. Any thread. */
 bool notify_service_is_sender(const NotifyService *service);

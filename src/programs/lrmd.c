@@ -171,17 +171,20 @@ main(int argc, char **argv)
         q_err("%s", error->message);
         return EXIT_FAILURE;
     }
+    Runner *runner = runner_new("quorate-lrmd", Q_CFS_SOCKET);
     /* Guests that nobody put under HA are looked after as well. */
-    GuestSteward *steward = guest_steward_new("quorate-lrmd", is_recoverable, on_guest, host);
+    GuestSteward *steward =
+        guest_steward_new(runner, "quorate-lrmd", is_recoverable, on_guest, host);
     ha_host_set_watch(host, guest_steward_watch(steward));
     storage_block_prepare();
-    OutageRisks *risks = outage_risks_new();
+    runner_add(runner, &outage_risks_job, NULL);
+    runner_start(runner);
     daemon.logind = q_logind_new("quorate-lrmd", "HA VMs are handled first", on_logind, &daemon);
     ha_host_run(host, &calls, &daemon);
     q_logind_free(daemon.logind);
-    outage_risks_free(risks);
+    runner_stop(runner);
     ha_host_set_watch(host, NULL);
-    guest_steward_free(steward);
+    guest_steward_stop(steward);
     lrm_socket_free(daemon.socket);
     ha_host_free(host);
     lrm_free(daemon.lrm);

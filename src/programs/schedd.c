@@ -2,9 +2,11 @@
  * replication and backup jobs, watches storages, sends notifications. */
 #include <stdlib.h>
 #include <string.h>
+#include "backup/audit.h"
 #include "backup/restic/site.h"
 #include "backup/restic/upkeep.h"
 #include "backup/schedule.h"
+#include "backup/tracking_sweep.h"
 #include "cfs/client/read_cache.h"
 #include "guest/device/facts.h"
 #include "monitor/host_conditions.h"
@@ -24,6 +26,22 @@
 #include "sys/paths.h"
 #include "sys/service.h"
 #include "task/list.h"
+
+/* clang-format off */
+static const JobRow *const jobs[] = {
+    &backup_audit_job,
+    &backup_cleanup_job,
+    &backup_schedule_job,
+    &backup_tracking_sweep_job,
+    &conversion_job,
+    &restic_site_watch_job,
+    &restic_upkeep_job,
+    &shutdown_service_job,
+    &stats_recorder_job,
+    &task_list_job,
+    &update_service_job,
+};
+/* clang-format on */
 
 int
 main(int argc, char **argv)
@@ -46,21 +64,20 @@ main(int argc, char **argv)
         return EXIT_FAILURE;
     }
     cfs_read_cache_enable(Q_CFS_SOCKET);
-    g_autoptr(StatsRecorder) recorder = stats_recorder_new("quorate-schedd");
+    Runner *runner = runner_new("quorate-schedd", Q_CFS_SOCKET);
+    for (size_t i = 0; i < G_N_ELEMENTS(jobs); i++) {
+        runner_add(runner, jobs[i], NULL);
+    }
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
-    replication_schedule_new(); /* as long as the process */
-    backup_schedule_start("quorate-schedd");
-    restic_compaction_schedule_start("quorate-schedd");
-    restic_site_watch_start("quorate-schedd");
-    conversion_service_start("quorate-schedd");
-    update_service_start("quorate-schedd");
-    shutdown_service_start("quorate-schedd");
-    monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
+    replication_schedule_new(runner); /* as long as the process */
+    monitor_observer_start("quorate-schedd", notify_service_new(runner));
     monitor_host_conditions_start("quorate-schedd");
-    task_list_keep_published("quorate-schedd");
     guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);
+    runner_start(runner);
     q_notify("READY=1");
-    return q_loop_run();
+    int status = q_loop_run();
+    runner_stop(runner);
+    return status;
 }

@@ -1,20 +1,15 @@
 #include "stats/recorder.h"
-#include "cfs/client/client.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
 #include "stats/archive.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
-struct StatsRecorder {
-    char *program;
-    GThread *thread;
-    GMutex lock;
-    GCond changed;
-    bool ending;
+typedef struct {
     JsonObject *pruned; /* (nullable): the VMs at the last check */
     int64_t pruned_s;   /* when that began */
-};
+    int64_t written_ms;
+} StatsRecorder;
 
 /* Returns: (transfer full): by ID; NULL unless this node's list is current */
 static JsonObject *
@@ -84,13 +79,11 @@ bind_to_cluster(CfsClient *cfs)
     }
 }
 
-static void
-note(StatsRecorder *recorder, char **complaint)
+static bool
+note(StatsRecorder *recorder, CfsClient *cfs, GError **error)
 {
     int64_t began_s = q_clock_wall_s();
-    g_autoptr(GError) error = NULL;
-    g_autoptr(CfsClient) cfs = cfs_client_connect(recorder->program, &error);
-    g_autofree char *text = cfs != NULL ? cfs_read(cfs, ".rrd", NULL, NULL, &error) : NULL;
+    g_autofree char *text = cfs != NULL ? cfs_read(cfs, ".rrd", NULL, NULL, error) : NULL;
     g_autoptr(JsonObject) vms = cfs != NULL ? read_vms(cfs) : NULL;
 
     if (vms != NULL) {
@@ -100,80 +93,39 @@ note(StatsRecorder *recorder, char **complaint)
     } else {
         g_clear_pointer(&recorder->pruned, json_object_unref);
     }
-    if (text == NULL || !stats_archive_note(text, vms, q_clock_wall_s(), &error)) {
-        if (g_strcmp0(*complaint, error->message) != 0) {
-            q_warn("statistics: a gap begins: %s", error->message);
+    if (cfs == NULL) {
+        return q_set_error(error, Q_ERROR_UNREACHABLE, "quorate-cfsd is not connected");
+    }
+    return text != NULL && stats_archive_note(text, vms, q_clock_wall_s(), error);
+}
+
+static bool
+record(JobRun *run, GError **error)
+{
+    StatsRecorder *recorder = run->data;
+    bool is_noted = note(recorder, run->cfs, error);
+    int64_t now_ms = q_clock_mono_ms();
+    g_autoptr(GError) unwritten = NULL;
+
+    if (recorder->written_ms == 0) {
+        recorder->written_ms = now_ms - (STATS_ARCHIVE_STEP_S * 1000L); /* the daemon's start */
+    }
+    if (run->is_last || now_ms - recorder->written_ms >= STATS_ARCHIVE_WRITE_S * 1000L) {
+        recorder->written_ms = now_ms;
+        if (!stats_archive_write(&unwritten)) {
+            q_warn("%s", unwritten->message);
         }
-        g_free(*complaint);
-        *complaint = g_strdup(error->message);
-    } else {
-        g_clear_pointer(complaint, g_free);
     }
+    return is_noted;
 }
 
-static void
-write_files(void)
-{
-    g_autoptr(GError) error = NULL;
-
-    if (!stats_archive_write(&error)) {
-        q_warn("%s", error->message);
-    }
-}
-
-/* In a thread of its own: disks may be slow, samples are not to wait for them. */
-static gpointer
-record(gpointer data)
-{
-    StatsRecorder *recorder = data;
-    g_autofree char *complaint = NULL;
-    int64_t written_ms = q_clock_mono_ms();
-
-    g_mutex_lock(&recorder->lock);
-    while (!recorder->ending) {
-        int64_t until_us = g_get_monotonic_time() + STATS_ARCHIVE_STEP_S * G_USEC_PER_SEC;
-        while (!recorder->ending
-               && g_cond_wait_until(&recorder->changed, &recorder->lock, until_us)) {
-        }
-        g_mutex_unlock(&recorder->lock);
-        note(recorder, &complaint);
-        if (q_clock_mono_ms() - written_ms >= STATS_ARCHIVE_WRITE_S * 1000) {
-            write_files();
-            written_ms = q_clock_mono_ms();
-        }
-        g_mutex_lock(&recorder->lock);
-    }
-    g_mutex_unlock(&recorder->lock);
-    write_files();
-    return NULL;
-}
-
-StatsRecorder *
-stats_recorder_new(const char *program)
-{
-    StatsRecorder *recorder = g_new0(StatsRecorder, 1);
-
-    recorder->program = g_strdup(program);
-    g_mutex_init(&recorder->lock);
-    g_cond_init(&recorder->changed);
-    recorder->thread = g_thread_new("recorder", record, recorder);
-    return recorder;
-}
-
-void
-stats_recorder_free(StatsRecorder *recorder)
-{
-    if (recorder == NULL) {
-        return;
-    }
-    g_mutex_lock(&recorder->lock);
-    recorder->ending = true;
-    g_cond_signal(&recorder->changed);
-    g_mutex_unlock(&recorder->lock);
-    g_thread_join(recorder->thread);
-    g_mutex_clear(&recorder->lock);
-    g_cond_clear(&recorder->changed);
-    g_clear_pointer(&recorder->pruned, json_object_unref);
-    g_free(recorder->program);
-    g_free(recorder);
-}
+const JobRow stats_recorder_job = {
+    .name = "statistics",
+    .action = "record the statistics",
+    .run = record,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = STATS_ARCHIVE_STEP_S * 1000L,
+    .deadline_ms = 10 * 60 * 1000,
+    .data_bytes = sizeof(StatsRecorder),
+    .runs_at_exit = true,
+};

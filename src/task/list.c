@@ -19,7 +19,6 @@ enum {
     FILE_MAX_BYTES = 4 * 1024 * 1024,
     LOCK_WAIT_MS = 10000,
     PUBLISH_MAX_BYTES = 32 * 1024,
-    REPUBLISH_S = 10,
     HTTP_TOO_MANY_REQUESTS = 429,
 };
 
@@ -600,25 +599,20 @@ task_list_publish(CfsClient *cfs)
     cfs_status_set(cfs, "tasklist", text, NULL);
 }
 
-static gpointer
-republish(gpointer program)
+static bool
+republish(JobRun *run, GError **error)
 {
-    for (CfsClient *cfs = NULL;; g_usleep(REPUBLISH_S * G_USEC_PER_SEC)) {
-        if (cfs == NULL && (cfs = cfs_client_connect(program, NULL)) == NULL) {
-            continue;
-        }
-        g_autofree char *before = cfs_status_get(cfs, NULL, "tasklist", NULL);
-        g_autofree char *text = published_text();
+    g_autofree char *before = cfs_status_get(run->cfs, NULL, "tasklist", NULL);
+    g_autofree char *text = published_text();
 
-        if (g_strcmp0(before, text) != 0 && !cfs_status_set(cfs, "tasklist", text, NULL)) {
-            g_clear_pointer(&cfs, cfs_client_free);
-        }
-    }
-    return NULL;
+    return g_strcmp0(before, text) == 0 || cfs_status_set(run->cfs, "tasklist", text, error);
 }
 
-void
-task_list_keep_published(const char *program)
-{
-    g_thread_unref(g_thread_new("tasks", republish, g_strdup(program)));
-}
+const JobRow task_list_job = {
+    .name = "task-list",
+    .action = "publish the list of tasks",
+    .run = republish,
+    .interval_ms = 10 * 1000,
+    .deadline_ms = 2 * 60 * 1000,
+    .watches_quorum = true,
+};

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "runner/runner.h"
 #include "task/upid.h"
 
 #define TASK_STATUS_DIED "worker ended without result" /* it crashed or was killed */
@@ -64,6 +65,6 @@ GPtrArray *task_list_query(const TaskQuery *query, int64_t *total, GError **erro
 /** task_list_publish: tells the other nodes (status key `tasklist`); what cannot be told is not. */
 void task_list_publish(CfsClient *cfs);
 
-/** task_list_keep_published: starts a thread that publishes the list again when it is outdated:
- *  after a worker was killed, or quorate-cfsd or the node has restarted. */
-void task_list_keep_published(const char *program);
+/* Publishes the list again when it is outdated: after a worker was killed, or quorate-cfsd or the
+ * node has restarted. */
+extern const JobRow task_list_job;

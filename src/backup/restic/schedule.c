@@ -14,7 +14,6 @@
 #define VERIFY_PATH "/nodes/{node}/storage/{storage}/verify"
 #define NIGHT "verification-night"
 
-enum { TICK_US = 60 * G_USEC_PER_SEC };
 constexpr int64_t DAY_S = 24 * 3600;
 constexpr int64_t VERIFICATION_HOUR = 4; /* local time */
 
@@ -89,10 +88,13 @@ visit_storage(CfsClient *cfs, const QSection *section)
     }
 }
 
-static void
-visit_storages(CfsClient *cfs)
+static bool
+visit_storages(JobRun *run, GError **error)
 {
-    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    if (!guest_import_check(run->cfs, NULL) || !restic_lock_check_clock(NULL)) {
+        return true;
+    }
+    g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
     g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
 
     for (guint i = 0; ids != NULL && i < ids->len; i++) {
@@ -100,28 +102,17 @@ visit_storages(CfsClient *cfs)
 
         if (storage != NULL && restic_is_storage(storage_section(storage))
             && !storage_is_lost(storage)) {
-            visit_storage(cfs, storage_section(storage));
+            visit_storage(run->cfs, storage_section(storage));
         }
     }
+    return set != NULL;
 }
 
-static gpointer
-run_schedule(gpointer program)
-{
-    for (;;) {
-        g_usleep(TICK_US);
-        g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-
-        if (cfs != NULL && cfs_quorate(cfs, NULL) && guest_import_check(cfs, NULL)
-            && restic_lock_check_clock(NULL)) {
-            visit_storages(cfs);
-        }
-    }
-    return NULL;
-}
-
-void
-restic_compaction_schedule_start(const char *program)
-{
-    g_thread_unref(g_thread_new("restic-compact", run_schedule, (char *)program));
-}
+const JobRow restic_upkeep_job = {
+    .name = "restic-upkeep",
+    .action = "schedule verifications and compactions",
+    .run = visit_storages,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = 60 * 1000,
+    .deadline_ms = 5 * 60 * 1000,
+};

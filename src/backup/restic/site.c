@@ -12,8 +12,6 @@
 
 #define OWN_MARK "backed up "
 
-enum { WATCH_US = 60 * G_USEC_PER_SEC };
-
 static ResticName
 own_series(CfsClient *cfs, uint32_t vmid, int64_t created_s)
 {
@@ -281,7 +279,7 @@ restic_site_read_locks(const ResticCatalog *catalog, const ResticEntry *entry, G
     return true;
 }
 
-/* ------------------------------------------------------------------ the thread */
+/* ------------------------------------------------------------------ the job */
 
 static bool
 is_first_node_of(CfsClient *cfs, StorageSet *set, const char *storage)
@@ -318,34 +316,35 @@ watch_storage(CfsClient *cfs, const QSection *section, GHashTable *observed)
     }
 }
 
-static gpointer
-run_watch(gpointer program)
+static bool
+watch_storages(JobRun *run, GError **error)
 {
-    GHashTable *observed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    GHashTable **observed = run->data;
+    g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
+    g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
 
-    for (;;) {
-        g_usleep(WATCH_US);
-        g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-        g_autoptr(StorageSet) set =
-            cfs != NULL && cfs_quorate(cfs, NULL) ? storage_set_read(cfs, NULL) : NULL;
-        g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
+    if (*observed == NULL) {
+        *observed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    }
+    for (guint i = 0; ids != NULL && i < ids->len; i++) {
+        const Storage *storage = storage_get(set, ids->pdata[i], NULL);
+        const QSection *section = storage != NULL ? storage_section(storage) : NULL;
 
-        for (guint i = 0; ids != NULL && i < ids->len; i++) {
-            const Storage *storage = storage_get(set, ids->pdata[i], NULL);
-            const QSection *section = storage != NULL ? storage_section(storage) : NULL;
-
-            if (section != NULL && restic_is_storage(section)
-                && q_section_get_bool(section, "read-only", false) && !storage_is_lost(storage)
-                && is_first_node_of(cfs, set, ids->pdata[i])) {
-                watch_storage(cfs, section, observed);
-            }
+        if (section != NULL && restic_is_storage(section)
+            && q_section_get_bool(section, "read-only", false) && !storage_is_lost(storage)
+            && is_first_node_of(run->cfs, set, ids->pdata[i])) {
+            watch_storage(run->cfs, section, *observed);
         }
     }
-    return NULL;
+    return set != NULL;
 }
 
-void
-restic_site_watch_start(const char *program)
-{
-    g_thread_unref(g_thread_new("restic-watch", run_watch, (char *)program));
-}
+const JobRow restic_site_watch_job = {
+    .name = "restic-watch",
+    .action = "observe the backups of other clusters",
+    .run = watch_storages,
+    .needs = JOB_NEEDS_QUORUM,
+    .interval_ms = 60 * 1000,
+    .deadline_ms = 3600 * 1000,
+    .data_bytes = sizeof(GHashTable *),
+};

@@ -1,5 +1,6 @@
 #pragma once
 #include "backup/core/arrivals.h"
+#include "runner/runner.h"
 #include "storage/restic/backups.h"
 
 /* What a storage shows of the clusters that back up to it. Only restic_site_record_destroyed()
@@ -38,5 +39,4 @@ bool restic_site_observe(CfsClient *cfs, const ResticCatalog *catalog, const cha
 bool restic_site_read_locks(const ResticCatalog *catalog, const ResticEntry *entry, GArray *locks,
                             GError **error);
 
-/** restic_site_watch_start: a thread of quorate-schedd that observes the read-only storages */
-void restic_site_watch_start(const char *program);
+extern const JobRow restic_site_watch_job; /* observes the read-only storages */

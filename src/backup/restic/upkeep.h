@@ -1,6 +1,6 @@
 #pragma once
 #include "base/section_config.h"
-#include "cfs/client/client.h"
+#include "runner/runner.h"
 
 /* The verification of each repository of a storage, in a task. A repository that fails does not
  * keep the others from their turn. compaction.h uses the same options. */
@@ -23,5 +23,4 @@ typedef struct {
  *  until a verification of all its data has passed (B7). */
 [[nodiscard]] bool restic_verify(const ResticUpkeep *upkeep, GError **error);
 
-/** restic_compaction_schedule_start: a thread of quorate-schedd that starts the weekly tasks */
-void restic_compaction_schedule_start(const char *program);
+extern const JobRow restic_upkeep_job; /* starts the nightly and the weekly tasks */

@@ -14,13 +14,12 @@ constexpr int ROUND_S = 10;
 constexpr int SUSPECT_S = 60;
 constexpr int CANCEL_MS = 5000;
 constexpr int CANCEL_POLL_MS = 100;
-constexpr int THREADS_MAX = 64;           /* a storage that hangs delays no VM on another */
-constexpr uint32_t ALL_VMS = G_MAXUINT32; /* the job that queues the others */
+constexpr int THREADS_MAX = 64; /* a storage that hangs delays no VM on another */
 
 struct FaultWatch {
     void (*changed)(gpointer data);
     gpointer data;
-    guint source, ticks;
+    guint source;
     GHashTable *suspects; /* VMID -> seconds left */
     GPtrArray *faults;
 };
@@ -98,8 +97,8 @@ queue(uint32_t vmid)
     }
 }
 
-static void
-queue_due_vms(void)
+static bool
+queue_due_vms(JobRun *run, GError **error)
 {
     g_autoptr(GArray) running = guest_list_running();
     g_autoptr(GPtrArray) faults = disk_fault_record_list(0);
@@ -114,16 +113,21 @@ queue_due_vms(void)
     for (guint i = 0; i < faults->len; i++) {
         queue(((const DiskFault *)faults->pdata[i])->vmid);
     }
+    return true;
 }
+
+static const JobRow faults_job = {
+    .name = "disk-faults",
+    .run = queue_due_vms,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = ROUND_S * 1000L,
+    .deadline_ms = 2 * 60 * 1000,
+};
 
 static void
 run_job(gpointer vmid, gpointer unused)
 {
-    if (GPOINTER_TO_UINT(vmid) == ALL_VMS) {
-        queue_due_vms();
-    } else {
-        examine(GPOINTER_TO_UINT(vmid));
-    }
+    examine(GPOINTER_TO_UINT(vmid));
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&jobs.lock);
     g_hash_table_remove(jobs.queued, vmid);
 }
@@ -169,9 +173,6 @@ on_tick(gpointer data)
     gpointer vmid, left_s;
 
     read_record(watch);
-    if (++watch->ticks % ROUND_S == 0) {
-        queue(ALL_VMS);
-    }
     g_hash_table_iter_init(&iter, watch->suspects);
     while (g_hash_table_iter_next(&iter, &vmid, &left_s)) {
         queue(GPOINTER_TO_UINT(vmid));
@@ -185,7 +186,7 @@ on_tick(gpointer data)
 }
 
 FaultWatch *
-fault_watch_new(const char *program, void (*changed)(gpointer data), gpointer data)
+fault_watch_new(Runner *runner, const char *program, void (*changed)(gpointer data), gpointer data)
 {
     FaultWatch *watch = g_new(FaultWatch, 1);
 
@@ -199,7 +200,7 @@ fault_watch_new(const char *program, void (*changed)(gpointer data), gpointer da
                            .source = g_timeout_add_seconds(1, on_tick, watch),
                            .suspects = g_hash_table_new(nullptr, nullptr),
                            .faults = disk_fault_record_list(0) };
-    queue(ALL_VMS);
+    runner_wake(runner_add(runner, &faults_job, nullptr), 0);
     return watch;
 }
 

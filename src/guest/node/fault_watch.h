@@ -1,4 +1,5 @@
 #pragma once
+#include "runner/runner.h"
 #include "storage/core/disk_fault.h"
 
 /*
@@ -8,7 +9,8 @@
 typedef struct FaultWatch FaultWatch;
 
 /** fault_watch_new: one for each process. @changed: the result of fault_watch_faults() has */
-FaultWatch *fault_watch_new(const char *program, void (*changed)(gpointer data), gpointer data);
+FaultWatch *fault_watch_new(Runner *runner, const char *program, void (*changed)(gpointer data),
+                            gpointer data);
 void fault_watch_free(FaultWatch *watch);
 
 /** fault_watch_suspect: examines the VM now, and then each second for a while if it seems sound. */

@@ -1,5 +1,4 @@
 #include "guest/node/steward.h"
-#include <gio/gio.h>
 #include "cfs/client/conditions.h"
 #include "guest/config/import_hold.h"
 #include "guest/device/hook.h"
@@ -25,30 +24,16 @@
 #define STILL_S 3      /* the same for one that stands still */
 
 struct GuestSteward {
-    char *program;
+    const char *program;
     GuestRecoverable is_recoverable;
     GuestWatch *watch;
     GuestWatchFunc notify;
     gpointer data;
-    CfsClient *cfs; /* to hear of quorum, and to tell who stands still */
-    guint round_source, soon_source, still_source, balloon_source;
-    bool busy, again; /* a look is under way; another one is wanted after it */
-    bool boots;       /* guests are started with the node, which takes as long as they ask for */
-    bool deletes;     /* leftover volumes are being deleted */
-    bool balloons;    /* a round of ballooning is under way */
-    bool halted;      /* the last published status listed paused VMs */
-    int refs;         /* the daemon, and what is under way */
+    CfsClient *cfs; /* publishes the paused VMs */
+    bool halted;    /* the last published status listed paused VMs */
     FaultWatch *faults;
+    RunnerJob *reconcile, *boot, *leftovers;
 };
-
-static void
-steward_unref(GuestSteward *steward)
-{
-    if (--steward->refs == 0) {
-        g_free(steward->program);
-        g_free(steward);
-    }
-}
 
 /* HA then starts the VM from its replica. For other VMs, a notification says what to do. */
 static bool
@@ -109,198 +94,84 @@ retry_storage_errors(const GuestSteward *steward, CfsClient *cfs)
     }
 }
 
-/* In a thread, with a connection of its own: it waits for the cluster. */
-static void
-reconcile(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+static bool
+reconcile(JobRun *run, GError **error)
 {
-    GuestSteward *steward = data;
-    GError *error = NULL;
+    const GuestSteward *steward = run->data;
+    CfsClient *cfs = run->cfs;
     bool unsettled = false;
-    g_autoptr(CfsClient) cfs = cfs_client_connect(steward->program, &error);
 
     /* A VM cannot leave with the record of a dead run or of an unfinished migration. */
-    if (cfs != NULL) {
-        cfs_client_set_relay(cfs, true);
+    cfs_client_set_relay(cfs, true);
+    if (!guest_migrate_settle(cfs, &unsettled, error) || !guest_reconcile(cfs, &unsettled, error)) {
+        return false;
     }
-    if (cfs != NULL && guest_migrate_settle(cfs, &unsettled, &error)
-        && guest_reconcile(cfs, &unsettled, &error)) {
-        operation_recover_all(cfs, &guest_effects);
-        restore_tasks_start(cfs);
-        retry_storage_errors(steward, cfs);
-        guest_post_stop_start_due(cfs, steward->program, &unsettled);
-        g_task_return_int(task, unsettled);
-    } else {
-        g_task_return_error(task, error);
-    }
+    operation_recover_all(cfs, &guest_effects);
+    restore_tasks_start(cfs);
+    retry_storage_errors(steward, cfs);
+    guest_post_stop_start_due(cfs, steward->program, &unsettled);
+    /* Only now that the records of earlier runs are cleaned up. */
+    runner_wake(steward->boot, 0);
+    runner_wake(steward->leftovers, 0);
+    run->again_ms = unsettled ? MOVING_MS : 0;
+    return true;
 }
 
-static void
-boot(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
-{
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-
-    if (cfs != NULL) {
-        guest_onboot(cfs);
-    }
-    g_task_return_boolean(task, TRUE);
-}
-
-static void
-booted(GObject *source, GAsyncResult *result, gpointer data)
-{
-    GuestSteward *steward = data;
-
-    steward->boots = false;
-    steward_unref(steward);
-}
-
-/* After what is on record from before has been settled. */
-static void
-start_with_node(GuestSteward *steward)
-{
-    if (steward->boots) {
-        return;
-    }
-    steward->boots = true;
-    steward->refs++;
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, booted, steward);
-    g_task_set_task_data(task, g_strdup(steward->program), g_free);
-    g_task_run_in_thread(task, boot);
-}
-
-static void
-delete_leftovers(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
-{
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-
-    if (cfs != NULL) {
-        operation_delete_leftovers(cfs, &guest_effects);
-    }
-    g_task_return_boolean(task, TRUE);
-}
-
-static void
-deleted(GObject *source, GAsyncResult *result, gpointer data)
-{
-    GuestSteward *steward = data;
-
-    steward->deletes = false;
-    steward_unref(steward);
-}
-
-/* In a thread of its own: a large volume takes minutes. */
-static void
-start_deleting(GuestSteward *steward)
-{
-    if (!steward->deletes) {
-        steward->deletes = true;
-        steward->refs++;
-        g_autoptr(GTask) task = g_task_new(NULL, NULL, deleted, steward);
-        g_task_set_task_data(task, g_strdup(steward->program), g_free);
-        g_task_run_in_thread(task, delete_leftovers);
-    }
-}
-
-static gboolean
-look_soon(gpointer data)
-{
-    GuestSteward *steward = data;
-
-    steward->soon_source = 0;
-    guest_steward_look(steward);
-    return G_SOURCE_REMOVE;
-}
-
-static void
-reconciled(GObject *source, GAsyncResult *result, gpointer data)
-{
-    GuestSteward *steward = data;
-    g_autoptr(GError) error = NULL;
-
-    bool unsettled = g_task_propagate_int(G_TASK(result), &error) > 0;
-
-    /* A cluster that cannot be asked is no news here: the next round asks again. */
-    if (error != NULL && error->code != Q_ERROR_UNREACHABLE) {
-        q_warn("cannot check the VMs: %s", error->message);
-    }
-    steward->busy = false;
-    if (error == NULL && steward->watch != NULL) {
-        start_with_node(steward);
-        start_deleting(steward);
-    }
-    if (unsettled && steward->watch != NULL && steward->soon_source == 0) {
-        steward->soon_source = g_timeout_add(MOVING_MS, look_soon, steward);
-    }
-    if (steward->again && steward->watch != NULL) {
-        guest_steward_look(steward);
-    }
-    steward_unref(steward);
-}
-
-void
-guest_steward_look(GuestSteward *steward)
-{
-    steward->again = steward->busy;
-    if (steward->busy) {
-        return;
-    }
-    steward->busy = true;
-    steward->refs++;
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, reconciled, steward);
-    g_task_set_task_data(task, steward, NULL);
-    g_task_run_in_thread(task, reconcile);
-}
-
-static gboolean
-look_again(gpointer data)
-{
-    guest_steward_look(data);
-    return G_SOURCE_CONTINUE;
-}
-
-static gboolean
-look_at_still(gpointer data)
+static bool
+find_dead_tasks(JobRun *run, GError **error)
 {
     if (operation_recovery_is_due() || restore_tasks_are_due()) {
-        guest_steward_look(data);
+        runner_wake(((GuestSteward *)run->data)->reconcile, 0);
     }
-    return G_SOURCE_CONTINUE;
+    return true;
 }
 
-static void
-balloon(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
+static bool
+boot(JobRun *run, GError **error)
 {
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-
-    if (cfs != NULL) {
-        guest_ballooning_round(cfs);
-    }
-    g_task_return_boolean(task, TRUE);
+    guest_onboot(run->cfs);
+    return true;
 }
 
-static void
-ballooned(GObject *source, GAsyncResult *result, gpointer data)
+static bool
+delete_leftovers(JobRun *run, GError **error)
 {
-    GuestSteward *steward = data;
-
-    steward->balloons = false;
-    steward_unref(steward);
+    operation_delete_leftovers(run->cfs, &guest_effects);
+    return true;
 }
 
-static gboolean
-look_at_balloons(gpointer data)
+static bool
+balloon(JobRun *run, GError **error)
 {
-    GuestSteward *steward = data;
-
-    if (!steward->balloons) {
-        steward->balloons = true;
-        steward->refs++;
-        g_autoptr(GTask) task = g_task_new(NULL, NULL, ballooned, steward);
-        g_task_set_task_data(task, g_strdup(steward->program), g_free);
-        g_task_run_in_thread(task, balloon);
-    }
-    return G_SOURCE_CONTINUE;
+    guest_ballooning_round(run->cfs);
+    return true;
 }
+
+static const JobRow reconcile_job = {
+    .name = "reconcile",
+    .action = "check the VMs",
+    .run = reconcile,
+    .interval_ms = ROUND_S * 1000L,
+    .deadline_ms = 10 * 60 * 1000,
+    .paths = { IMPORT_STATE_FILE },
+    .records_ms = MOVING_MS,
+};
+static const JobRow dead_tasks_job = {
+    .name = "dead-tasks",
+    .run = find_dead_tasks,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = STILL_S * 1000L,
+    .deadline_ms = 2 * 60 * 1000,
+};
+static const JobRow balloon_job = {
+    .name = "ballooning",
+    .run = balloon,
+    .interval_ms = GUEST_BALLOONING_S * 1000L,
+    .deadline_ms = 10 * 60 * 1000,
+};
+/* Start delays and the deletion of a large volume can take any time. */
+static const JobRow boot_job = { .name = "onboot", .run = boot };
+static const JobRow leftovers_job = { .name = "leftovers", .run = delete_leftovers };
 
 static void
 on_told(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
@@ -343,8 +214,8 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     }
     if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
-    } else if ((event == GUEST_WATCH_ENDED || is_corrupt) && steward->soon_source == 0) {
-        steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
+    } else if (event == GUEST_WATCH_ENDED || is_corrupt) {
+        runner_wake(steward->reconcile, SOON_MS);
     }
     if (has_changed || is_corrupt || event == GUEST_WATCH_IO_ERROR) {
         tell_halted(steward);
@@ -361,57 +232,34 @@ on_faults(gpointer data)
     GuestSteward *steward = data;
 
     tell_halted(steward);
-    if (steward->soon_source == 0) {
-        steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
-    }
-}
-
-/* A new epoch: what is on record may have changed without us. */
-static void
-on_cluster(CfsClient *client, JsonObject *message, gpointer data)
-{
-    GuestSteward *steward = data;
-
-    if (message != NULL && json_object_has_member(message, "records")) {
-        /* A migration may have begun. */
-        if (steward->soon_source == 0) {
-            steward->soon_source = g_timeout_add(MOVING_MS, look_soon, steward);
-        }
-    } else if (message == NULL || q_json_bool(message, "quorate", false)
-               || q_json_bool(message, "reread", false)
-               || json_object_has_member(message, "paths")) {
-        guest_steward_look(data);
-    }
+    runner_wake(steward->reconcile, SOON_MS);
 }
 
 static void
 on_connected(CfsClient *client, gpointer data)
 {
     tell_halted(data);
-    guest_steward_look(data);
 }
 
 GuestSteward *
-guest_steward_new(const char *program, GuestRecoverable is_recoverable, GuestWatchFunc notify,
-                  gpointer data)
+guest_steward_new(Runner *runner, const char *program, GuestRecoverable is_recoverable,
+                  GuestWatchFunc notify, gpointer data)
 {
     GuestSteward *steward = g_new0(GuestSteward, 1);
 
     guest_hook_defer_post_stop();
-    steward->program = g_strdup(program);
+    steward->program = program;
     steward->is_recoverable = is_recoverable;
     steward->notify = notify;
     steward->data = data;
-    steward->refs = 1;
-    steward->faults = fault_watch_new(program, on_faults, steward);
-    static const char *const prefixes[] = { IMPORT_STATE_FILE, NULL };
+    steward->reconcile = runner_add(runner, &reconcile_job, steward);
+    steward->boot = runner_add(runner, &boot_job, NULL);
+    steward->leftovers = runner_add(runner, &leftovers_job, NULL);
+    runner_add(runner, &dead_tasks_job, steward);
+    runner_add(runner, &balloon_job, NULL);
+    steward->faults = fault_watch_new(runner, program, on_faults, steward);
     steward->watch = guest_watch_new(on_event, steward);
     steward->cfs = cfs_client_new_async(program, on_connected, NULL, steward);
-    static const char *const records[] = { "records", NULL };
-    cfs_client_watch(steward->cfs, prefixes, records, on_cluster, steward);
-    steward->round_source = g_timeout_add_seconds(ROUND_S, look_again, steward);
-    steward->still_source = g_timeout_add_seconds(STILL_S, look_at_still, steward);
-    steward->balloon_source = g_timeout_add_seconds(GUEST_BALLOONING_S, look_at_balloons, steward);
     return steward;
 }
 
@@ -422,16 +270,9 @@ guest_steward_watch(const GuestSteward *steward)
 }
 
 void
-guest_steward_free(GuestSteward *steward)
+guest_steward_stop(GuestSteward *steward)
 {
-    if (steward != NULL) {
-        g_clear_handle_id(&steward->round_source, g_source_remove);
-        g_clear_handle_id(&steward->soon_source, g_source_remove);
-        g_clear_handle_id(&steward->still_source, g_source_remove);
-        g_clear_handle_id(&steward->balloon_source, g_source_remove);
-        g_clear_pointer(&steward->faults, fault_watch_free);
-        g_clear_pointer(&steward->watch, guest_watch_free);
-        g_clear_pointer(&steward->cfs, cfs_client_free);
-        steward_unref(steward);
-    }
+    g_clear_pointer(&steward->faults, fault_watch_free);
+    g_clear_pointer(&steward->watch, guest_watch_free);
+    g_clear_pointer(&steward->cfs, cfs_client_free);
 }

@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/node/watch.h"
+#include "runner/runner.h"
 
 /*
  * Looks after this node's guests for a daemon (lrmd): a guest that has powered off is ended, what
@@ -16,11 +17,11 @@ typedef struct GuestSteward GuestSteward;
  *  in a thread, and may wait. */
 typedef bool (*GuestRecoverable)(CfsClient *cfs, uint32_t vmid);
 
-/** guest_steward_new: @notify (nullable): told of each event, as by guest_watch_new(). */
-GuestSteward *guest_steward_new(const char *program, GuestRecoverable is_recoverable,
-                                GuestWatchFunc notify, gpointer data);
+/** guest_steward_new: adds its jobs to @runner, and lasts as long. @program: a static string
+ *  @notify (nullable): told of each event, as by guest_watch_new(). */
+GuestSteward *guest_steward_new(Runner *runner, const char *program,
+                                GuestRecoverable is_recoverable, GuestWatchFunc notify,
+                                gpointer data);
 
-/** guest_steward_look: look now, not only when it is time. */
-void guest_steward_look(GuestSteward *steward);
 const GuestWatch *guest_steward_watch(const GuestSteward *steward);
-void guest_steward_free(GuestSteward *steward);
+void guest_steward_stop(GuestSteward *steward); /* after runner_stop() */

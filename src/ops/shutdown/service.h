@@ -1,9 +1,8 @@
 #pragma once
-#include "base/error.h"
+#include "runner/runner.h"
 
-/** shutdown_service_start: for quorate-schedd. Makes this node join a cluster shutdown, and starts
- *  its tasks (tasks.h). While there is quorum and no shutdown, it sends no request. */
-void shutdown_service_start(const char *program);
+/* Makes this node join a cluster shutdown, and starts its tasks (tasks.h). */
+extern const JobRow shutdown_service_job;
 
 /** shutdown_service_launch: starts the task that is due, unless one is running. */
 bool shutdown_service_launch(GError **error);

@@ -5,19 +5,11 @@
 #include "ops/update/node.h"
 #include "ops/update/state.h"
 #include "sys/clock.h"
-#include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "task/task.h"
 
 enum { TICK_MS = 1000 };
-
-typedef struct {
-    const char *program;
-    GAsyncQueue *wakeups;
-    UpdateWatch watch;
-    int connected_s; /* atomic: when this process last connected to cfsd */
-} Service;
 
 QFileLock *
 update_task_lock(int wait_ms, GError **error)
@@ -25,22 +17,19 @@ update_task_lock(int wait_ms, GError **error)
     return q_file_lock(Q_RUN_DIR "/rolling-update.lock", wait_ms, error);
 }
 
-static void
-start_task(Service *service)
+static bool
+start_task(UpdateWatch *watch, GError **error)
 {
     g_autoptr(QFileLock) lock = update_task_lock(0, NULL);
     TaskSpec spec = { .type = "rollingupdate", .user = "root@pam", .method = UPDATE_NODE_METHOD };
-    g_autoptr(GError) error = NULL;
 
     if (lock == NULL) {
-        return;
+        return true;
     }
     g_clear_pointer(&lock, q_file_unlock);
-    service->watch.started_ms = q_clock_mono_ms();
-    g_autofree char *upid = task_start(&spec, &error);
-    if (upid == NULL) {
-        q_warn("cannot start the task of the rolling update, will retry: %s", error->message);
-    }
+    watch->started_ms = q_clock_mono_ms();
+    g_autofree char *upid = task_start(&spec, error);
+    return upid != NULL;
 }
 
 typedef struct {
@@ -56,16 +45,17 @@ record_stall(UpdateState *state, int64_t now_s, gconstpointer data, GError **err
     return update_watch_fail(stall->watch, stall->why, state, now_s, error);
 }
 
-/* Returns: whether an update may be running */
 static bool
-tick(Service *service)
+tick(JobRun *run, GError **error)
 {
-    g_autoptr(CfsClient) cfs = cfs_client_connect(service->program, NULL);
-    g_autoptr(UpdateState) state = cfs != NULL ? update_state_read(cfs, NULL) : NULL;
+    CfsClient *cfs = run->cfs;
+    UpdateWatch *watch = run->data;
+    g_autoptr(UpdateState) state = update_state_read(cfs, error);
 
     if (state == NULL || state->status != UPDATE_RUNNING) {
-        return false; /* a new connection wakes us */
+        return state != NULL;
     }
+    run->again_ms = TICK_MS;
     bool is_quorate = cfs_quorate(cfs, NULL);
     g_autofree char *boot = q_boot_id();
     g_autoptr(GHashTable) online = is_quorate ? cfs_online_nodes(cfs) : NULL;
@@ -73,65 +63,28 @@ tick(Service *service)
         .node = cfs_client_node(cfs),
         .boot = boot,
         .now_ms = q_clock_mono_ms(),
-        .connected_ms = (int64_t)g_atomic_int_get(&service->connected_s) * 1000,
+        .connected_ms = run->connected_ms,
         .is_quorate = is_quorate,
         .is_online = online != NULL && g_hash_table_contains(online, update_state_node(state)),
         .shuts_down = shutdown_is_requested(),
     };
-    UpdateWatchAction action = update_watch_step(&service->watch, state, &facts);
+    UpdateWatchAction action = update_watch_step(watch, state, &facts);
     g_autofree char *why = action.stall;
     g_autoptr(UpdateState) failed =
-        why != NULL ? update_state_change(cfs, record_stall, &(Stall){ &service->watch, why }, NULL)
-                    : NULL;
+        why != NULL ? update_state_change(cfs, record_stall, &(Stall){ watch, why }, NULL) : NULL;
 
     if (failed != NULL) {
         update_notify_failure(update_state_node(state), why);
-    } else if (action.start_task) {
-        start_task(service);
+        return true;
     }
-    return true;
+    return !action.start_task || start_task(watch, error);
 }
 
-static gpointer
-run_service(gpointer data)
-{
-    Service *service = data;
-
-    for (;;) {
-        g_async_queue_pop(service->wakeups);
-        while (tick(service)) {
-            g_async_queue_timeout_pop(service->wakeups, TICK_MS * G_TIME_SPAN_MILLISECOND);
-        }
-    }
-    return NULL;
-}
-
-static void
-on_connected(CfsClient *client, gpointer data)
-{
-    Service *service = data;
-
-    g_atomic_int_set(&service->connected_s, (int)(q_clock_mono_ms() / 1000));
-    g_async_queue_push(service->wakeups, service);
-}
-
-static void
-on_changed(CfsClient *client, JsonObject *message, gpointer data)
-{
-    Service *service = data;
-
-    g_async_queue_push(service->wakeups, service);
-}
-
-void
-update_service_start(const char *program)
-{
-    static const char *const paths[] = { UPDATE_STATE_PATH, NULL };
-    Service *service = g_new0(Service, 1);
-
-    service->program = program;
-    service->wakeups = g_async_queue_new();
-    cfs_client_watch(cfs_client_new_async(program, on_connected, NULL, service), paths, NULL,
-                     on_changed, service);
-    g_thread_unref(g_thread_new("rolling-update", run_service, service));
-}
+const JobRow update_service_job = {
+    .name = "rolling-update",
+    .action = "continue the rolling update",
+    .run = tick,
+    .deadline_ms = 2 * 60 * 1000,
+    .paths = { UPDATE_STATE_PATH },
+    .data_bytes = sizeof(UpdateWatch),
+};

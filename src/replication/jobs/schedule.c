@@ -443,26 +443,31 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
 }
 
 /* Beside the jobs: a storage that does not answer may hold this up, and nothing else. */
-static void
-watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *cancellable)
+static bool
+watch_replicas(JobRun *run, GError **error)
 {
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-schedd", NULL);
-    g_autoptr(GPtrArray) jobs =
-        cfs != NULL && cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
+    ReplicationSchedule *schedule = run->data;
+    CfsClient *cfs = run->cfs;
+    g_autoptr(GPtrArray) jobs = cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
 
     if (jobs != NULL) {
-        replication_status_publish(cfs, jobs, ((ReplicationSchedule *)schedule)->inspection);
+        replication_status_publish(cfs, jobs, schedule->inspection);
         keep_house(schedule, cfs, jobs);
         diverged_watch_report(cfs);
         sweep_stages(schedule, cfs);
-    } else if (cfs != NULL) {
+    } else {
         inspection_step_without_quorum(cfs);
     }
-    if (cfs != NULL) {
-        save_reports(schedule, cfs);
-    }
-    g_task_return_boolean(task, TRUE);
+    save_reports(schedule, cfs);
+    return true;
 }
+
+static const JobRow watch_job = {
+    .name = "replicas",
+    .run = watch_replicas,
+    .interval_ms = TICK_MS,
+    .deadline_ms = 3600 * 1000,
+};
 
 /* In a thread, because it waits for the disk. */
 static void
@@ -580,26 +585,8 @@ on_tick(gpointer data)
     return G_SOURCE_REMOVE;
 }
 
-static gboolean on_watch(gpointer data);
-
-static void
-on_watched(GObject *source, GAsyncResult *result, gpointer schedule)
-{
-    g_timeout_add(TICK_MS, on_watch, schedule);
-}
-
-static gboolean
-on_watch(gpointer schedule)
-{
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_watched, schedule);
-
-    g_task_set_task_data(task, schedule, NULL);
-    g_task_run_in_thread(task, watch_in_thread);
-    return G_SOURCE_REMOVE;
-}
-
 ReplicationSchedule *
-replication_schedule_new(void)
+replication_schedule_new(Runner *runner)
 {
     ReplicationSchedule *schedule = g_new0(ReplicationSchedule, 1);
 
@@ -611,6 +598,6 @@ replication_schedule_new(void)
     schedule->inspection = inspection_new();
     sync_schedule_listen();
     on_tick(schedule);
-    on_watch(schedule);
+    runner_wake(runner_add(runner, &watch_job, schedule), 0);
     return schedule;
 }

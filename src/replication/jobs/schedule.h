@@ -1,5 +1,6 @@
 #pragma once
 #include "replication/replica/status.h"
+#include "runner/runner.h"
 
 /*
  * Runs the jobs of the guests on this node when they are due, each as a process of its own
@@ -18,4 +19,4 @@ GPtrArray *replication_due_jobs(CfsClient *cfs, GError **error);
 
 typedef struct ReplicationSchedule ReplicationSchedule;
 
-ReplicationSchedule *replication_schedule_new(void);
+ReplicationSchedule *replication_schedule_new(Runner *runner);
