@@ -146,6 +146,35 @@ print_unplaced(JsonObject *answer)
 }
 
 static void
+print_others(JsonObject *answer)
+{
+    static const char *const outcomes[][2] = {
+        { "stays", "would stay there: it is not protected by HA" },
+        { "suspended", "would be suspended until the cluster has quorum again" },
+        { "killed", "would be killed: " },
+        { "runs", "would keep running, but could not be restarted, migrated or changed" },
+    };
+    JsonArray *rows = q_json_array(answer, "others");
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (json_object_has_member(row, "statement")) {
+            g_autofree char *line = ha_statement_line(q_json_object(row, "statement"));
+
+            puts(line);
+        }
+        for (size_t k = 0; k < G_N_ELEMENTS(outcomes); k++) {
+            if (g_str_equal(outcomes[k][0], q_json_string(row, "outcome", ""))) {
+                printf("VM %u on %s %s%s.\n", ha_sid_vmid(q_json_string(row, "sid", "")),
+                       q_json_string(row, "node", ""), outcomes[k][1],
+                       q_json_string(row, "reason", ""));
+            }
+        }
+    }
+}
+
+static void
 print_staying(JsonObject *answer)
 {
     JsonArray *rows = q_json_array(answer, "staying");
@@ -239,6 +268,7 @@ ha_show_what_if(const CliCall *call, JsonNode *node)
         printf("no moves\n");
     }
     print_unplaced(answer);
+    print_others(answer);
     print_staying(answer);
     print_loads(answer);
     print_overcommitted(answer);

@@ -11,7 +11,11 @@ guest_create_idle node1 100 > /dev/null && on node1 ha-manager add vm:100 && wit
 ok "an HA VM runs" || exit
 soon 60 "*it runs on node1*node2*usable*" "explain says where, and what each node could do" on node3 ha-manager explain 100
 soon 60 "*vm:100*node1 -> node[23]*recover*" "what-if predicts its recovery" what_if --fail node1
-is "$(what_if --fail node2,node3)" "*No majority*" "and the loss of the quorum"
+guest_create_idle node1 102 --start 1 > /dev/null && caught_up node3
+soon 60 "*VM 102 would not restart if node1 fails*" "it names a VM outside HA" what_if --fail node1
+soon 60 "*No majority*VM 100 on node1 would be suspended*VM 102 on node1 would keep running*" \
+    "and what the loss of the quorum does to the remaining VMs" what_if --fail node2,node3
+on node1 qm stop 102 > /dev/null && on node1 qm destroy 102 > /dev/null && caught_up node3
 is "$(what_if --fail node9; echo "exit $?")" "*node9*exit [!0]*" "an unknown node is refused"
 
 target=$(what_if --maintenance node1 --output-format json | jq -r '.moves[0].to')

@@ -28,6 +28,10 @@ guest_create_idle node1 142 --virtio0 shared:0.001 > /dev/null && on node1 ha-ma
 soon 60 "*domain-storage-unknown" "and that of a storage for a further VM" open_kinds
 on node1 qm destroy 142 --purge 1 > /dev/null
 is "$(ha what-if --fail domain:room-a)" "*No majority*UNKNOWN: *'shared'*" "what-if takes a domain"
+guest_create_idle node3 143 --start 1 > /dev/null
+outside_ha() { on node3 pvesh get /cluster/failure-domains --output-format json | jq -c '.domains | map(."outside-ha")'; }
+soon 60 '\[\[\],\["vm:143"\]\]' "a domain lists its VMs outside HA" outside_ha
+on node3 qm stop 143 > /dev/null && on node3 qm destroy 143 > /dev/null
 is "$(ha what-if --maintenance domain:room-a)" "*vm:141*node2 -> node3*" "also for maintenance"
 is "$(ha what-if --fail domain:attic)" "*no such failure domain 'attic'*room-a, room-b*" "and refuses an unknown one"
 is "$(ha protect 140)" "*create replication job 140-1 to node3*stays down if all of 'room-a' fails*" \

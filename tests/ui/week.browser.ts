@@ -40,7 +40,8 @@ journey('why a guest is where it is, and what would be if nodes failed', async (
     await shoot(it, 'why-here');
     await go(it, '/dc/ha/what-if');
     await tabTo(it.getByLabel('node1 fails'), 'Space');
-    await it.getByRole('heading', { name: 'All VMs under HA would run again' }).waitFor();
+    await it.getByRole('heading', { name: '1 VM would stay down' }).waitFor();
+    await it.getByRole('row', { name: /vm:102.*nowhere/ }).waitFor();
     await it
         .getByRole('table', { name: 'What would move' })
         .getByRole('cell', { name: /vm:100/ })

@@ -309,6 +309,11 @@ static const ApiColumn what_if_columns[] = {
       .doc = "Moves that follow: sid, from, to, via, action, warning, in-sync, replica, loss "
              "(seconds)." },
     { "unplaced", API_ANY, .doc = "Resources that would not run, with the reason for each node." },
+    { "others", API_ANY,
+      .doc = "Other VMs that are affected: sid, node and outcome. A VM outside HA is 'down' with a "
+             "statement, or 'stays' on a node in maintenance. Without quorum, a VM of a remaining "
+             "node is 'suspended', 'killed' with a reason, or 'runs'." },
+    { "all-run", API_BOOLEAN, .doc = "Quorum remains, and no VM would be down." },
     { "staying", API_ANY, .optional = true,
       .doc = "Resources that cannot leave a node for its maintenance or a rule, with the reason "
              "for each "

@@ -131,9 +131,14 @@ starts_at_boot(CfsClient *cfs, const char *node, uint32_t vmid)
     return file == NULL || (text != NULL && q_parse_bool(text, &onboot) && onboot);
 }
 
-/* @cache: node -> its outage_risks_read(). Returns: (nullable) */
-static const char *
-why_not_suspended(CfsClient *cfs, GHashTable *cache, const char *node, uint32_t vmid)
+GHashTable *
+preflight_outage_cache_new(void)
+{
+    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_array_unref);
+}
+
+const char *
+preflight_why_killed(CfsClient *cfs, GHashTable *cache, const char *node, uint32_t vmid)
 {
     if (!g_hash_table_contains(cache, node))
         g_hash_table_insert(cache, g_strdup(node), outage_risks_read(cfs, node));
@@ -151,15 +156,14 @@ why_not_suspended(CfsClient *cfs, GHashTable *cache, const char *node, uint32_t 
 static void
 refine_stops(CfsClient *cfs, JsonArray *consequences)
 {
-    g_autoptr(GHashTable) risks =
-        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_array_unref);
+    g_autoptr(GHashTable) risks = preflight_outage_cache_new();
 
     for (guint i = 0; i < json_array_get_length(consequences); i++) {
         JsonObject *one = json_array_get_object_element(consequences, i);
         const char *kind = q_json_string(one, "kind", ""), *node = q_json_string(one, "node", "");
         uint32_t vmid = (uint32_t)q_json_int(one, "vmid", 0);
         const char *why =
-            strcmp(kind, "vm-suspended") == 0 ? why_not_suspended(cfs, risks, node, vmid) : NULL;
+            strcmp(kind, "vm-suspended") == 0 ? preflight_why_killed(cfs, risks, node, vmid) : NULL;
 
         if (why != NULL) {
             json_object_set_string_member(one, "kind", "vm-killed");

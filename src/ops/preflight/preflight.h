@@ -42,3 +42,10 @@ void preflight_request_free(PreflightRequest *copy);
  * Returns: (transfer full): for consequences_report()
  */
 JsonArray *preflight_run(Ops *ops, const PreflightRequest *request);
+
+GHashTable *preflight_outage_cache_new(void); /* (transfer full): node -> its outage_risks_read() */
+
+/** preflight_why_killed: (nullable): why a loss of quorum kills the VM instead of suspending it;
+ *  borrowed from @cache */
+const char *preflight_why_killed(CfsClient *cfs, GHashTable *cache, const char *node,
+                                 uint32_t vmid);

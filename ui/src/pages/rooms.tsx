@@ -1,7 +1,7 @@
 import { call } from '../api/call.ts';
 import { nodeState } from '../core/resource.ts';
-import { armed, guests, nodes, onlineNodes, quorate } from '../live/store.ts';
-import { Card, useLoad } from '../parts/page.tsx';
+import { armed, guests, nodes, onlineNodes, quorate, sidText } from '../live/store.ts';
+import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { said, t } from '../words/words.ts';
 
@@ -26,6 +26,7 @@ interface Domain {
     restarts?: number;
     seconds?: number;
     findings: Statement[];
+    'outside-ha'?: string[];
 }
 
 const POLL_MS = 15_000;
@@ -54,7 +55,7 @@ function sentence({ kind, text, vmid, cause, reason, node }: Statement): string 
 }
 
 function Forecast({ domain, isStale }: { domain: Domain; isStale: boolean }) {
-    const { findings, restarts, seconds, online } = domain;
+    const { findings, restarts, seconds, online, 'outside-ha': outside = [] } = domain;
     if (isStale) return <State of="unknown" text={t('unknown')} />;
     if (quorate.value === false) return <>{t('Nothing takes over: there is no quorum.')}</>;
     if (online.length === 0) return <State of="offline" text={t('down')} />;
@@ -66,6 +67,18 @@ function Forecast({ domain, isStale }: { domain: Domain; isStale: boolean }) {
                 </div>
             ))}
             {findings.length > SHOWN && <div>{t('{n} more', { n: findings.length - SHOWN })}</div>}
+            {outside.length > 0 && (
+                <div>
+                    <State of="warn" text={t('{n} without HA {n:stays|stay} down', { n: outside.length })} />
+                    <First of={outside} n={SHOWN}>
+                        {(sid) => (
+                            <small key={sid} class="detail">
+                                {sidText(sid)}
+                            </small>
+                        )}
+                    </First>
+                </div>
+            )}
             {restarts ? (
                 <div>
                     {t('{n} {n:VM restarts|VMs restart} in about {s} s.', { n: restarts, s: Math.round(seconds!) })}

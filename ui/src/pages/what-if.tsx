@@ -1,9 +1,9 @@
-import { attempt, call } from '../api/call.ts';
+import { attempt, call, clusterTime } from '../api/call.ts';
 import { SYNC_POLL_MS } from '../core/replication.ts';
 import type { Statement } from '../core/safety.ts';
 import { bytes, byText, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
-import { guestOfSid, ha, nodes, replications, sidText } from '../live/store.ts';
+import { armed, guestOfSid, guests, ha, nodes, now, quorate, replications, sidText } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
@@ -24,7 +24,19 @@ interface Move {
     replica?: string;
     loss?: number;
 }
+/** A VM outside HA, or one on a remaining node without quorum. */
+interface Other {
+    sid: string;
+    node: string;
+    outcome: 'down' | 'stays' | 'suspended' | 'killed' | 'runs';
+    /** its nodes are those that fail: none if the VM is down already */
+    statement?: Statement & { nodes?: string[] };
+    reason?: string;
+}
 export interface Plan {
+    /** also covers the VMs that the user may not see; a node of an older release omits it */
+    'all-run'?: number | boolean;
+    others?: Other[];
     quorate: number | boolean;
     settled: number | boolean;
     pending: Move[];
@@ -66,6 +78,17 @@ const CAUSES: Record<string, string> = {
     relocate: later('stopped, moved and started'),
     start: later('started'),
 };
+
+const OUTCOMES: Record<Other['outcome'], [shape: string, where: string, why: string]> = {
+    down: ['error', later('nowhere'), ''],
+    stays: ['warn', later('stays'), later('HA does not manage it')],
+    suspended: ['error', later('is suspended'), later('until the cluster has quorum again')],
+    killed: ['error', later('is killed'), ''],
+    runs: ['warn', later('keeps running'), later('without quorum, it cannot be restarted, migrated or changed')],
+};
+
+const REFRESH_MS = 10_000;
+const VALID_S = 45;
 
 function SyncNote({ inSync }: { inSync: number | undefined }) {
     if (inSync === undefined) return null;
@@ -115,23 +138,45 @@ export function consequences<P extends { unplaced: { sid: string }[] }>(plan: P)
     return [{ ...plan, unplaced }, plan.unplaced.length - unplaced.length];
 }
 
-function Outcome({ plan, before }: { plan: Plan; before: number }) {
-    const { overcommitted = [], unknown = [] } = plan;
-    const cautions = before + overcommitted.length + unknown.length + (plan.warning ? 1 : 0);
-    const level = plan.unplaced.length > 0 || !plan.quorate ? 'bad' : cautions > 0 ? 'warn' : 'ok';
+/** A prediction, and the question and the state of the cluster that it was made for. */
+interface Prediction {
+    plan: Plan;
+    basis: string;
+    at_s: number;
+}
+
+/** @before: the VMs that are down already */
+function headline(plan: Plan, down: number, before: number): string {
+    if (!plan.quorate) return t('No majority would be left: nothing is restarted elsewhere.');
+    if (down > 0) return t('{n} {n:VM|VMs} would stay down', { n: down });
+    if (before > 0) return t('No further VM would stay down');
+    return plan['all-run'] ? t('All running VMs would run again') : t('VMs that are not listed here may stay down');
+}
+
+function Outcome({ of: { plan: whole, at_s }, isCurrent }: { of: Prediction; isCurrent: boolean }) {
+    if (!isCurrent || now.value - at_s > VALID_S)
+        return (
+            <div class="verdict unknown" role="status">
+                <Icon name="unknown" />
+                <div>
+                    <h2>{t('This prediction is out of date')}</h2>
+                </div>
+            </div>
+        );
+    const [plan, unplacedBefore] = consequences(whole);
+    const { overcommitted = [], unknown = [], others = [] } = plan;
+    const outside = others.filter(({ outcome }) => outcome === 'down');
+    const outsideBefore = outside.filter(({ statement }) => statement?.nodes?.length === 0).length;
+    const before = unplacedBefore + outsideBefore;
+    const down = plan.unplaced.length + outside.length - outsideBefore;
+    const staying = (plan.staying?.length ?? 0) + others.length - outside.length;
+    const hasCaution = !plan['all-run'] || !!plan.warning || staying + overcommitted.length + unknown.length > 0;
+    const level = down > 0 || !plan.quorate ? 'bad' : hasCaution ? 'warn' : 'ok';
     return (
         <div class={`verdict ${level}`}>
             <Icon name={level === 'bad' ? 'error' : level === 'warn' ? 'warn' : 'shield'} />
             <div>
-                <h2>
-                    {!plan.quorate
-                        ? t('No majority would be left: nothing is restarted elsewhere.')
-                        : plan.unplaced.length > 0
-                          ? t('{n} {n:VM|VMs} would stay down', { n: plan.unplaced.length })
-                          : before > 0
-                            ? t('No further VM would stay down')
-                            : t('All VMs under HA would run again')}
-                </h2>
+                <h2>{headline(plan, down, before)}</h2>
                 {before > 0 && <p>{t('{n} {n:VM has|VMs have} no node in the current state.', { n: before })}</p>}
                 {overcommitted.map(({ node }) => (
                     <p key={node}>{t('The memory of {node} would be overcommitted.', { node })}</p>
@@ -155,8 +200,8 @@ function Outcome({ plan, before }: { plan: Plan; before: number }) {
     );
 }
 
-function Result({ plan: whole, command }: { plan: Plan; command: string }) {
-    const [plan, before] = consequences(whole);
+function Result({ of: prediction, isCurrent, command }: { of: Prediction; isCurrent: boolean; command: string }) {
+    const [plan] = consequences(prediction.plan);
     const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
     const causeOf = ({ sid, action }: Move) =>
         off.has(sid) ? t('stays stopped, and is assigned to that node') : t(CAUSES[action] ?? action);
@@ -164,23 +209,38 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
         ...plan.unplaced.map((one) => ({
             sid: one.sid,
             from: one.node,
-            to: '',
-            action: 'error',
+            to: t('nowhere'),
+            shape: 'error',
             text: said(one.statement.reason ?? one.why),
             'in-sync': undefined,
             replica: one.replica,
             loss: one.loss,
             more: plan.quorate ? one.nodes : [],
         })),
+        ...(plan.others ?? []).map(({ sid, node, outcome, statement, reason }) => {
+            const [shape, where, why] = OUTCOMES[outcome];
+            return {
+                sid,
+                from: node,
+                to: t(where),
+                shape,
+                text: why ? t(why) : said(statement?.reason ?? reason ?? ''),
+                'in-sync': undefined,
+                replica: undefined,
+                loss: undefined,
+                more: [],
+            };
+        }),
         ...plan.moves.map((move) => ({
             ...move,
+            shape: 'recovery',
             text: causeOf(move),
             more: move.warning ? [{ node: move.to, verdict: 'chosen', text: move.warning }] : [],
         })),
     ];
     return (
         <>
-            <Outcome plan={plan} before={before} />
+            <Outcome of={prediction} isCurrent={isCurrent} />
             <AllStaying plan={plan} />
             {rows.length > 0 && (
                 <Table
@@ -195,12 +255,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                             title: t('To'),
                             width: '10rem',
                             value: (row) => row.to,
-                            cell: (row) =>
-                                row.to ? (
-                                    <State of="recovery" text={row.to} />
-                                ) : (
-                                    <State of="error" text={t('nowhere')} />
-                                ),
+                            cell: (row) => <State of={row.shape} text={row.to} />,
                         },
                         {
                             key: 'why',
@@ -279,17 +334,28 @@ export function WhatIf() {
     const toggle = (name: string, chosen: string[], node: string) =>
         setQuery(name, (chosen.includes(node) ? chosen.filter((one) => one !== node) : [...chosen, node]).join(','));
     const asked = fail.length + maintenance.length > 0;
-    const plan = useLoad(
-        async () =>
-            asked
-                ? ((await call('POST /cluster/ha/what-if', {
-                      fail: fail.join(',') || undefined,
-                      maintenance: maintenance.join(',') || undefined,
-                  })) as unknown as Plan)
-                : undefined,
-        [fail.join(), maintenance.join(), ha.value.length],
-        replications.value.some((job) => job.sync) ? SYNC_POLL_MS : undefined,
+    const basis = JSON.stringify([
+        fail,
+        maintenance,
+        nodes.value.map((row) => [row.node, row.status, row.hastate]),
+        quorate.value,
+        armed.value,
+        ha.value.length,
+        guests.value.filter((guest) => guest.status === 'running').length,
+    ]);
+    const prediction = useLoad(
+        async (): Promise<Prediction | undefined> => {
+            if (!asked) return undefined;
+            const plan = await call('POST /cluster/ha/what-if', {
+                fail: fail.join(',') || undefined,
+                maintenance: maintenance.join(',') || undefined,
+            });
+            return { plan: plan as unknown as Plan, basis, at_s: clusterTime() };
+        },
+        [basis],
+        replications.value.some((job) => job.sync) ? SYNC_POLL_MS : REFRESH_MS,
     );
+    const isCurrent = prediction.error === undefined && prediction.data?.basis === basis;
     const command = `ha-manager what-if${fail.length > 0 ? ` --fail ${fail.join(',')}` : ''}${maintenance.length > 0 ? ` --maintenance ${maintenance.join(',')}` : ''}`;
     return (
         <>
@@ -341,7 +407,9 @@ export function WhatIf() {
                 </Card>
                 <div>
                     {asked ? (
-                        <Show of={plan}>{(answer) => answer && <Result plan={answer} command={command} />}</Show>
+                        <Show of={prediction}>
+                            {(answer) => answer && <Result of={answer} isCurrent={isCurrent} command={command} />}
+                        </Show>
                     ) : (
                         <p class="note">{t('Select a node to see the prediction.')}</p>
                     )}

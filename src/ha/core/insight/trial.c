@@ -18,6 +18,7 @@ struct HaTrial {
     GHashTable *failed;    /* names of nodes: a set */
     GHashTable *leaving;   /* likewise: they were shutting down when the trial began */
     GHashTable *recovered; /* sids: a set. Unlike a migration, that applies pending changes */
+    GHashTable *paused;    /* sids whose migration waits for ha_trial_fail(): a set */
     bool stalled;          /* an LRM left an order undone in this step */
     int waited_ms;
     int migrations;
@@ -348,6 +349,21 @@ note_memory(HaTrial *trial, const HaService *service, const HaConfig *config)
                           service->state == HA_STATE_STARTED);
 }
 
+/* The VM keeps running on its node. Returns: whether that is new */
+static bool
+fail_migration(HaTrial *trial, const HaService *service, HaConfig *config)
+{
+    HaLrmStatus *lrm = local_manager(trial, service->node);
+
+    if (g_hash_table_contains(lrm->results, service->uid))
+        return false;
+    if (g_strcmp0(config->lock, "migrate") == 0)
+        g_clear_pointer(&config->lock, g_free);
+    ha_lrm_status_set(lrm, service->uid, service->sid, service->state, HA_RC_ERROR,
+                      "its target has failed");
+    return true;
+}
+
 /* Returns: whether there was anything to carry out. */
 static bool
 carry_out(HaTrial *trial)
@@ -359,8 +375,15 @@ carry_out(HaTrial *trial)
         const HaService *service = ha_status_service(trial->world->status, sids->pdata[i]);
         HaConfig *config = g_hash_table_lookup(trial->world->configs, sids->pdata[i]);
         if (!is_work(service) || service->uid == NULL || service->node == NULL
-            || !ha_world_online(trial->world, service->node) || !is_carried_out(trial, service))
+            || !ha_world_online(trial->world, service->node)
+            || g_hash_table_contains(trial->paused, service->sid)
+            || !is_carried_out(trial, service))
             continue;
+        if (ha_trial_has_failed(trial, service->target) && config != NULL
+            && g_strcmp0(config->node, service->node) == 0) {
+            any = fail_migration(trial, service, config) || any;
+            continue;
+        }
         HaLrmStatus *lrm = local_manager(trial, service->node);
         const HaResult *known = g_hash_table_lookup(lrm->results, service->uid);
         if (known != NULL && known->rc == HA_RC_OK)
@@ -454,6 +477,7 @@ ha_trial_new(const HaWorld *world, const HaTiming *timing)
     trial->moves = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, move_free);
     trial->failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     trial->recovered = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    trial->paused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     trial->leaving = leaving_nodes(trial->world);
     g_hash_table_remove(trial->world->leases, HA_MANAGER_LEASE); /* pick_manager() grants it */
     return trial;
@@ -479,6 +503,7 @@ ha_trial_free(HaTrial *trial)
     g_hash_table_unref(trial->failed);
     g_hash_table_unref(trial->leaving);
     g_hash_table_unref(trial->recovered);
+    g_hash_table_unref(trial->paused);
     g_free(trial);
 }
 
@@ -546,6 +571,23 @@ pass_fencing_time(HaTrial *trial, const char *node)
 }
 
 void
+ha_trial_pause_migrations(HaTrial *trial, const char *node)
+{
+    g_autofree const HaService **services = q_sorted_values(trial->world->status->services);
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        const HaService *service = services[i];
+        const HaConfig *config = ha_world_config(trial->world, service->sid);
+
+        /* Once the target has the configuration, only the CRM's status is behind. */
+        if ((service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE)
+            && (g_strcmp0(service->node, node) == 0 || g_strcmp0(service->target, node) == 0)
+            && config != NULL && g_strcmp0(config->node, service->node) == 0)
+            g_hash_table_add(trial->paused, g_strdup(service->sid));
+    }
+}
+
+void
 ha_trial_fail(HaTrial *trial, const char *node)
 {
     HaNode *info = g_hash_table_lookup(trial->world->nodes, node);
@@ -555,6 +597,7 @@ ha_trial_fail(HaTrial *trial, const char *node)
         pass_fencing_time(trial, node);
     }
     g_hash_table_add(trial->failed, g_strdup(node));
+    g_hash_table_remove_all(trial->paused);
     ha_world_apply_pending(trial->world);
     trial->world->quorate =
         trial->world->quorate && ha_trial_keeps_quorum(trial->world, NULL, NULL);

@@ -26,6 +26,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaTrial, ha_trial_free)
 
 HaWorld *ha_trial_world(HaTrial *trial); /* to look at, and to change before the next run */
 
+/** ha_trial_pause_migrations: those in progress from or to @node stay so until ha_trial_fail() */
+void ha_trial_pause_migrations(HaTrial *trial, const char *node);
+
 /** ha_trial_fail: @node loses its power; without a majority left, so does the cluster its quorum */
 void ha_trial_fail(HaTrial *trial, const char *node);
 

@@ -1,6 +1,7 @@
 #include "ha/core/insight/what_if.h"
 #include "base/sorted.h"
 #include "ha/core/insight/failover_time.h"
+#include "ha/core/insight/other_vms.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/placement/planned_move_priv.h"
 
@@ -198,6 +199,21 @@ tell_unplaced(WhatIf *what)
     json_object_set_array_member(what->answer, "unplaced", rows);
 }
 
+static void
+tell_others(WhatIf *what)
+{
+    JsonArray *rows = ha_other_vms(what->world, what->trial, what->question);
+    bool all_run = ha_trial_world(what->trial)->quorate
+                   && json_array_get_length(q_json_array(what->answer, "unplaced")) == 0;
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        all_run = all_run && !g_str_equal(q_json_string(row, "outcome", ""), "down");
+    }
+    json_object_set_array_member(what->answer, "others", rows);
+    json_object_set_int_member(what->answer, "all-run", all_run);
+}
+
 static bool
 breaks_rule(WhatIf *what, HaView **view, const char *sid)
 {
@@ -319,6 +335,9 @@ static void
 answer(WhatIf *what)
 {
     JsonObject *answer = what->answer;
+
+    for (guint i = 0; what->question->fail != NULL && what->question->fail[i] != NULL; i++)
+        ha_trial_pause_migrations(what->trial, what->question->fail[i]);
     bool settled = ha_trial_run(what->trial);
     g_autoptr(GPtrArray) pending = ha_trial_moves(what->trial);
 
@@ -340,6 +359,7 @@ answer(WhatIf *what)
     json_object_set_int_member(answer, "settled", settled);
     json_object_set_array_member(answer, "moves", moves_json(what, moves));
     tell_unplaced(what);
+    tell_others(what);
     if (plans_moves(what->question) && ha_trial_world(what->trial)->quorate)
         tell_staying(what);
     tell_rules(what);

@@ -13,7 +13,8 @@ typedef struct {
  * @error: Q_ERROR_INVALID: a node of the question is not of this cluster, or twice in it;
  *   Q_ERROR_NO_QUORUM: the snapshot is of a node that may not decide
  *
- * What is under way without the question is let end first, and told apart.
+ * What is under way without the question is let end first, and told apart. A failure interrupts the
+ * migrations that are in progress from or to its nodes.
  *
  * Returns: (transfer full):
  *   quorate     does a majority of votes remain
@@ -23,6 +24,8 @@ typedef struct {
  *               afterwards. cause is why, or a summary of nodes; hold needs a confirmation.
  *               statement is the cause as data and as a sentence (statement.h).
  *               A recovery from a replica, also a held one, has replica (its node) and loss (s)
+ *   others      the VMs outside HA, and without quorum those of the remaining nodes (other_vms.h)
+ *   all-run     quorum remains, and no VM is down afterwards
  *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance, if that is asked
  *   rules       [{rule, text}]: rules that would not be in force, and why
  *   nodes       [{node, state, services, services_after, memory, memory_after, max_memory,

@@ -474,6 +474,110 @@ test_pending(void)
 }
 
 static void
+begin_migration(HaWorld *world, const char *sid, const char *target)
+{
+    HaService *service = cluster_service(world, sid);
+
+    service->state = HA_STATE_MIGRATE;
+    service->target = g_strdup(target);
+    cluster_config(world, sid)->lock = g_strdup("migrate");
+    cluster_config(world, sid)->run->migrating = true;
+}
+
+/* vm:100 migrates from node1 to node2, where it has a replica. */
+static void
+test_during_migration(void)
+{
+    static const struct {
+        const char *fail, *moves;
+        int64_t on_node1, on_node2;
+    } cases[] = {
+        { "node1", "vm:100 node1>node2 recover", 0, 1 },
+        { "node2", "", 1, 0 },
+        { "node3", "", 0, 1 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s fails", cases[i].fail);
+        g_autoptr(HaWorld) world = cluster_new(3, 1);
+        HaConfig *config = cluster_config(world, "vm:100");
+
+        world->wall_s = 1000;
+        config->copies = ha_copies_new();
+        ha_copies_add(config->copies, "node2", 990, 60);
+        begin_migration(world, "vm:100", "node2");
+        g_autoptr(JsonObject) answer =
+            ask(world, (const char *[]){ cases[i].fail, NULL }, NULL, NULL);
+        JsonArray *nodes = q_json_array(answer, "nodes");
+
+        check_moves(answer, cases[i].moves);
+        g_assert_true(q_json_bool(answer, "all-run", false));
+        g_assert_true(q_json_bool(answer, "settled", false));
+        g_assert_cmpint(q_json_int(json_array_get_object_element(nodes, 0), "services_after", -1),
+                        ==, cases[i].on_node1);
+        g_assert_cmpint(q_json_int(json_array_get_object_element(nodes, 1), "services_after", -1),
+                        ==, cases[i].on_node2);
+    }
+}
+
+static void
+take_out_of_ha(HaWorld *world, const char *sid, bool is_resource)
+{
+    HaConfig *config = cluster_config(world, sid);
+
+    g_hash_table_remove(world->status->services, sid);
+    config->state = HA_REQUEST_IGNORED;
+    config->unmanaged = config->runs = !is_resource;
+    config->run->guard = (HaGeneration){ 0, 0 };
+}
+
+static void
+check_others(HaWorld *world, const char *fail, const char *maintenance, const char *expected,
+             bool all_run)
+{
+    g_auto(GStrv) failing = g_strsplit(fail, ",", -1);
+    g_autoptr(JsonObject) answer =
+        ask(world, (const char *const *)failing,
+            maintenance != NULL ? (const char *[]){ maintenance, NULL } : NULL, NULL);
+    JsonArray *rows = q_json_array(answer, "others");
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_string_append_printf(text, "%s%s %s", i > 0 ? "; " : "", q_json_string(row, "sid", ""),
+                               q_json_string(row, "outcome", ""));
+    }
+    g_assert_cmpstr(text->str, ==, expected);
+    g_assert_cmpint(q_json_bool(answer, "all-run", !all_run), ==, all_run);
+}
+
+/* node1 has vm:100 under HA, vm:103 without HA, vm:106 ignored, and vm:109 stopped without HA. */
+static void
+test_other_vms(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 10);
+
+    take_out_of_ha(world, "vm:103", false);
+    take_out_of_ha(world, "vm:106", true);
+    take_out_of_ha(world, "vm:109", false);
+    g_clear_pointer(&cluster_config(world, "vm:109")->run, ha_run_free);
+    check_others(world, "node1", NULL, "vm:103 down; vm:106 down", false);
+    check_others(world, "node2", NULL, "", true);
+    check_others(world, "", "node1", "vm:103 stays; vm:106 stays", true);
+    check_others(world, "node2,node3", NULL, "vm:100 suspended; vm:103 runs; vm:106 runs", false);
+
+    cluster_config(world, "vm:103")->run->stated_dead = true; /* a leftover record */
+    check_others(world, "node1", NULL, "vm:106 down", false);
+
+    cluster_node(world, "node1")->online = false; /* HA recovers vm:100 on node2 first */
+    check_others(world, "", "node3", "vm:103 down; vm:106 down", false);
+    check_others(world, "node3", NULL,
+                 "vm:100 suspended; vm:101 suspended; vm:103 down; vm:104 suspended; vm:106 down; "
+                 "vm:107 suspended",
+                 false);
+}
+
+static void
 test_refused(void)
 {
     static const char *const unknown[] = { "node9", NULL };
@@ -572,6 +676,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/what-if/largest-first", test_largest_first);
     g_test_add_func("/ha/core/what-if/room-for-partners", test_room_for_partners);
     g_test_add_func("/ha/core/what-if/together-without-failback", test_together_without_failback);
+    g_test_add_func("/ha/core/what-if/during-migration", test_during_migration);
+    g_test_add_func("/ha/core/what-if/other-vms", test_other_vms);
     g_test_add_func("/ha/core/what-if/start-then-migrate", test_start_then_migrate);
     return g_test_run();
 }
