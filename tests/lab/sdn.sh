@@ -43,6 +43,13 @@ sdn set /vnets/inner/firewall/options --enable 1 --policy_forward DROP; ok "a vn
 is "$(sdn create /vnets/inner/firewall/rules --type forward --action DROP --enable 1)" "*would cut off DHCP of vnet 'inner'*" \
     "but not its DHCP by a rule"
 
+sdn create /vnets --vnet dmz --zone lab && sdn set /vnets/dmz/firewall/options --enable 1 --policy_forward DROP && sdn_apply > /dev/null &&
+    sdn delete /vnets/dmz && sdn_apply > /dev/null && on node1 test ! -e /etc/pve/sdn/firewall/dmz.fw
+ok "the apply of a vnet's deletion removes its rules"
+on node1 pvecm revert "$(sdn_get /cluster/revisions '[.[] | select(.files | index("sdn/vnets.cfg")).revision] | max')" > /dev/null
+same "$(sdn_get /cluster/sdn/vnets/dmz/firewall/options .policy_forward)" DROP "a revert of the deletion restores them"
+sdn create /rollback
+
 # --- an objection, and a failure in spite of the check
 version=$(sdn_version)
 on node2 ip link add taken type bridge

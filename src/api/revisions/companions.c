@@ -1,13 +1,16 @@
-/* The API keeps files in priv/ for storages and realms, and permissions for storages. A revert
- * updates them as the API does. */
+/* The API keeps files in priv/ for storages and realms, permissions for storages, and firewall
+ * rules for vnets. A revert updates them as the API does. */
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
 #include "access/realms.h"
 #include "api/storage/storage_priv.h"
 #include "base/section_config.h"
 #include "base/sorted.h"
+#include "firewall/core/inputs.h"
 #include "storage/core/secret.h"
 #include "storage/core/type.h"
+
+#define VNETS_FILE "sdn/vnets.cfg"
 
 enum { COMMIT_TRIES = 5 };
 
@@ -204,6 +207,53 @@ revert_add_secrets(Revert *revert, const Selection *selection, GError **error)
             && selection_first(selection, key) == UINT64_MAX
             && !add_secret(revert, selection, key, selection_first(selection, owner), error)) {
             return false;
+        }
+    }
+    return true;
+}
+
+/* Returns: the revision that removed the file @key as it was before @since; 0: none */
+static uint64_t
+removal_since(const HistoryLog *log, const char *key, uint64_t since)
+{
+    g_autoptr(GArray) changes = history_log_changes(log, key);
+
+    if (!history_version_exists(history_log_at(log, key, since - 1))) {
+        return 0;
+    }
+    for (guint i = 0; i < changes->len; i++) {
+        const HistoryVersion *version = g_array_index(changes, HistoryChange, i).after;
+
+        if (version->revision >= since && version->absent) {
+            return version->revision;
+        }
+    }
+    return 0;
+}
+
+bool
+revert_add_vnet_rules(Revert *revert, const Selection *selection, GError **error)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, VNETS_FILE);
+
+    if (write == NULL) {
+        return true;
+    }
+    g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+    g_autoptr(QSectionConfig) before = q_section_config_parse(old);
+    g_autoptr(QSectionConfig) after = q_section_config_parse(new);
+    const GPtrArray *vnets = q_section_config_sections(after);
+    for (guint i = 0; i < vnets->len; i++) {
+        const char *vnet = q_section_id(vnets->pdata[i]);
+        g_autofree char *key = fw_vnet_path(vnet);
+        HistoryRequest request = { key, removal_since(selection->log, key,
+                                                      selection_first(selection, VNETS_FILE)) };
+
+        if (request.revision != 0 && q_section_config_find(before, vnet) == NULL
+            && history_plan_find(revert->plan, key) == NULL
+            && !history_version_exists(history_log_at(selection->log, key, UINT64_MAX))
+            && !history_plan_add(revert->plan, selection->log, &request, error)) {
+            return q_prefix_error(error, "cannot restore the firewall rules of vnet '%s': ", vnet);
         }
     }
     return true;

@@ -92,6 +92,9 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
             return q_prefix_error(error, "cannot revert %s: ", path);
         }
     }
+    if (!revert_add_vnet_rules(revert, selection, error)) {
+        return false;
+    }
     for (guint i = 0; i < revert->plan->writes->len; i++) {
         if (!revisions_check_write(revert->call, revert->plan->writes->pdata[i], error)) {
             return false;

@@ -65,6 +65,10 @@ const CfsRun *revert_run_of(const Revert *revert, const char *key); /* (nullable
  *  storages and realms, even if the caller cannot read them or has named one file. */
 bool revert_add_secrets(Revert *revert, const Selection *selection, GError **error);
 
+/** revert_add_vnet_rules: adds the firewall rules of the vnets that return. Their removal is a
+ * later revision than that of the vnet, because it waits for the apply. */
+bool revert_add_vnet_rules(Revert *revert, const Selection *selection, GError **error);
+
 /** revert_add_companions: adds the files in priv/ of the plan's storages and realms to it. */
 void revert_add_companions(Revert *revert, const Selection *selection);
 
