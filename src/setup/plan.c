@@ -174,6 +174,11 @@ plan_cluster(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
     if (strcmp(facts->node, "localhost") == 0) {
         ADD(plan->blockers, "this host is named localhost; rename it with hostnamectl and reboot");
     }
+    g_auto(GStrv) losses =
+        g_strsplit(facts->join_losses != NULL ? facts->join_losses : "", "\n", 0);
+    for (char **loss = losses; *loss != NULL; loss++) {
+        ADD(plan->warnings, "%s", *loss);
+    }
     plan_link(plan, options, facts);
     g_autofree char *action =
         creates ? g_strdup_printf("create the cluster '%s'", options->create)

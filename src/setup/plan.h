@@ -48,6 +48,7 @@ typedef struct {
     const char *cluster;         /* that this node is in */
     bool has_token_host;         /* the token is from a node of that cluster */
     const char *cluster_refusal; /* of the checks of create or join */
+    const char *join_losses;     /* what a join discards here: a warning on each line */
     const char *failure_domain;  /* of this node */
     bool clock_differs;          /* that is the reason */
 

@@ -62,6 +62,8 @@ is "$(setup "${create[@]}" --yes 1)" "*zpool import local-zfs*exit [!0]*" "--wip
 on node1 pvesh set /nodes/node1/disks/wipedisk --disk "$disk1" > /dev/null; ok "the disk is wiped"
 is "$(setup "${create[@]}" --yes 1)" "plan: create the ZFS pool*==> add the storage*exit 0" "a run continues after the wipe"
 
+on node2 pveum user add ada@pve
+is "$(setup node2 --join "${tokens[0]}" --dry-run 1)" "*will lose its user 'ada@pve'*exit 0" "the plan names what a join removes"
 before=$(state node2)
 is "$(setup node2 --join "${tokens[0]}0" --yes 1)" "*unknown, used or expired*exit [!0]*" "a wrong token is refused"
 is "$(setup node2 --join "10.77.0.9#${tokens[0]#*#}" --yes 1)" "*cannot join 10.77.0.9*exit [!0]*" "so is an unreachable cluster"

@@ -209,6 +209,28 @@ check_join(Setup *setup, GError **error)
     q_set_error(error, Q_ERROR_INVALID, "cannot join %s: %s", setup->token.host, text->str);
 }
 
+/* The same warnings as those of `pvecm add`. */
+static void
+gather_join_losses(Setup *setup)
+{
+    g_autoptr(JsonObject) parameters = q_json_with_string("action", "join");
+    g_autoptr(GError) error = NULL;
+    g_autoptr(JsonNode) report =
+        setup->host->request(setup->data, "GET", "/cluster/preflight", parameters, &error);
+    g_autoptr(GString) lines = g_string_new(NULL);
+    JsonArray *warnings =
+        report != NULL ? q_json_array(json_node_get_object(report), "warnings") : NULL;
+
+    if (report == NULL) {
+        g_string_printf(lines, "cannot check which storages, users and jobs the join removes: %s",
+                        error->message);
+    }
+    for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++) {
+        g_string_append_printf(lines, "%s%s", i > 0 ? "\n" : "", q_json_string_at(warnings, i));
+    }
+    setup->facts.join_losses = setup_keep(setup, g_strdup(lines->str));
+}
+
 static void
 gather_failure_domain(Setup *setup)
 {
@@ -233,6 +255,7 @@ gather_cluster(Setup *setup)
         cluster_wait_quorum(CLUSTER_SETTLE_MS, &refusal);
     } else if (facts->address.text != NULL && setup->options.join != NULL) {
         check_join(setup, &refusal);
+        gather_join_losses(setup);
     } else if (facts->address.text != NULL) {
         const char *links[COROSYNC_LINKS] = { facts->address.text, facts->link1.text };
 

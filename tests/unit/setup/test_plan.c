@@ -65,6 +65,8 @@ test_steps(void)
     CASE("[tbhdcrazps]", o.failure_domain = (char *)"a", f.failure_domain = "b");
     CASE("[tbhdcazps]", o.failure_domain = (char *)"a", f.failure_domain = "a");
     CASE("[tbhdcazps]", f.failure_domain = "a");
+    CASE("[tbhdcazps]*loses a storage*loses a user*", o.create = NULL, o.join = (char *)"n0#x",
+         f.join_losses = "loses a storage\nloses a user");
     CASE("[bhc]", f.shares_system = true);
     CASE("[bhcps]", f.shares_system = true, f.zfs = SETUP_ZFS_USABLE);
 }
