@@ -59,5 +59,5 @@ journey('unknown pending updates have a reason, and can be refreshed', async (it
     await inspect(it, 'pending-unknown');
     await it.unroute(route);
     await it.getByRole('button', { name: 'Refresh' }).click();
-    await it.getByRole('row', { name: /node1.*(up to date|\d+ package|did not finish)/ }).waitFor();
+    await it.getByRole('row', { name: /node1.*(up to date|\d+ package|the package lists (are|were)|did not finish)/ }).waitFor();
 });

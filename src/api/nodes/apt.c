@@ -1,6 +1,10 @@
 #include "api/nodes/methods.h"
+#include <fcntl.h>
+#include <sys/stat.h>
 #include "api/index.h"
 #include "sys/process.h"
+
+#define LISTS_DIR "/var/lib/apt/lists"
 
 enum { APT_MS = 25000, DOWNLOAD_MS = 15 * 60 * 1000 };
 
@@ -172,6 +176,48 @@ static const ApiMethod apt_updates = {
     .run = updates_run,
 };
 
+static bool
+has_package_list(void)
+{
+    g_autoptr(GDir) directory = g_dir_open(LISTS_DIR, 0, NULL);
+
+    for (const char *name; directory != NULL && (name = g_dir_read_name(directory)) != NULL;) {
+        if (g_pattern_match_simple("*_Packages*", name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A list has the time of its server, so only the directory shows when one was downloaded. */
+static JsonNode *
+lists_run(ApiCall *call, const void *data, GError **error)
+{
+    struct stat status;
+
+    return q_json_node_object(has_package_list() && stat(LISTS_DIR, &status) == 0
+                                  ? q_json_with_int("downloaded", status.st_mtime)
+                                  : json_object_new());
+}
+
+static const ApiColumn lists_columns[] = {
+    { "downloaded", API_INTEGER, .optional = true,
+      .doc = "Unix time of the last download; absent if the node has no package list." },
+    { 0 },
+};
+
+static const ApiMethod apt_lists = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/apt/lists",
+    .doc = "The age of the package lists on disk.",
+    .params = node_params,
+    .returns = API_OBJECT,
+    .columns = lists_columns,
+    .access = "perm(/nodes/{node}, Sys.Modify)",
+    .on_node = "node",
+    .run = lists_run,
+};
+
 static const ApiParam download_params[] = {
     API_PARAM(AptArgs, node, API_NODE, .doc = "Node whose lists are downloaded."),
     API_PARAM(AptArgs, quiet, API_BOOLEAN, .optional = true, .doc = "Log only errors."),
@@ -204,7 +250,9 @@ download_run(ApiCall *call, const void *data, GError **error)
 
     log_lines(call, out);
     log_lines(call, err);
-    if (status > 0) {
+    if (status == 0) { /* apt leaves the directory alone if no list has changed */
+        utimensat(AT_FDCWD, LISTS_DIR, NULL, 0);
+    } else if (status > 0) {
         q_set_error(error, Q_ERROR_IO,
                     "cannot download all package lists: see the log of this task");
     }
@@ -224,4 +272,5 @@ static const ApiMethod apt_download = {
     .run = download_run,
 };
 
-const ApiMethod *const api_nodes_apt_methods[] = { &apt_index, &apt_updates, &apt_download, NULL };
+const ApiMethod *const api_nodes_apt_methods[] = { &apt_index, &apt_updates, &apt_lists,
+                                                   &apt_download, NULL };

@@ -171,6 +171,7 @@ static const struct {
     { "GET /", NULL, "areas of the API" },
     { "DELETE /access/ticket", NULL, "logs the console out" },
     { "POST /nodes/{node}/apt/update", NULL, "downloads the package lists" },
+    { "GET /nodes/{node}/apt/lists", NULL, "ours: the age of the package lists" },
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
     { "GET /nodes/{node}/replication", "all", "ours: the jobs of the whole cluster" },

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { call, session } from '../api/call.ts';
+import { attempt, call, clusterTime, session } from '../api/call.ts';
 import { dateTime, later, versionText } from '../core/text.ts';
 import { nodeNames, onlineNodes, status } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog, openProblem } from '../parts/dialog.tsx';
@@ -31,6 +31,7 @@ interface NodePlan {
 
 const PROGRESS_MS = 2000;
 const VMS_SHOWN = 10;
+const LISTS_CURRENT_DAYS = 2;
 const STEPS: Record<string, string> = {
     wait: later('waiting for the node'),
     empty: later('migrating its VMs away'),
@@ -88,21 +89,40 @@ function DownloadLists({ done }: { done: () => void }) {
     );
 }
 
+async function loadPending(node: string) {
+    const [rows, lists] = await Promise.all([
+        call('GET /nodes/{node}/apt/update', { node }),
+        attempt('GET /nodes/{node}/apt/lists', { node }),
+    ]);
+    return { rows, lists };
+}
+
+/** Why the node may have more updates than its package lists show. Debian downloads none by itself. */
+function listsDoubt(lists: { downloaded?: number } | undefined): string | undefined {
+    if (!lists) return t('the age of the package lists is unknown');
+    if (lists.downloaded === undefined) return t('the package lists were never downloaded');
+    const n = Math.floor((clusterTime() - lists.downloaded) / 86_400);
+    return n < LISTS_CURRENT_DAYS ? undefined : t('the package lists are {n} days old', { n });
+}
+
 function Pending({ node, update }: { node: string; update: Update }) {
     const online = onlineNodes.value.includes(node);
     const updated = update.nodes?.find((one) => one.node === node)?.done;
-    const { data, error } = useLoad(
-        async () => (online ? call('GET /nodes/{node}/apt/update', { node }) : undefined),
-        [node, online, updated],
-    );
+    const { data, error } = useLoad(async () => (online ? loadPending(node) : undefined), [node, online, updated]);
     if (!online) return <span class="muted">{t('unknown: the node is offline')}</span>;
     if (error instanceof Error) return <span class="wrap">{t('unknown: {reason}', { reason: error.message })}</span>;
     if (!data) return <span class="muted">{t('reading the package lists…')}</span>;
-    if (data.length === 0) return <>{t('up to date')}</>;
+    const { rows, lists } = data;
+    const reason = listsDoubt(lists);
+    if (rows.length === 0)
+        return <span class="wrap">{reason ? t('unknown: {reason}', { reason }) : t('up to date')}</span>;
     return (
-        <Button onClick={() => openDialog(() => <Packages node={node} rows={data} />)}>
-            {t('{n} {n:package|packages}', { n: data.length })}
-        </Button>
+        <>
+            <Button onClick={() => openDialog(() => <Packages node={node} rows={rows} />)}>
+                {t('{n} {n:package|packages}', { n: rows.length })}
+            </Button>
+            {reason && <small class="detail wrap">{reason}</small>}
+        </>
     );
 }
 
