@@ -87,11 +87,18 @@ class Record:
 
 
 def follow_moves(record: Record, current: set[Function]) -> dict[Function, Function]:
-    """What the record's functions are now. One has moved if exactly one new function has its name."""
+    """What the record's functions are now. One has moved if exactly one new function has its name, or else
+    exactly one has its name and lies in a file of the same name."""
     new: dict[str, list[Function]] = {}
     for function in current - record.numbers.keys():
         new.setdefault(function.name, []).append(function)
-    moved = {old: new[old.name][0] for old in record.numbers.keys() - current if len(new.get(old.name, [])) == 1}
+    moved: dict[Function, Function] = {}
+    for old in record.numbers.keys() - current:
+        found = new.get(old.name, [])
+        if len(found) > 1:
+            found = [function for function in found if os.path.basename(function.file) == os.path.basename(old.file)]
+        if len(found) == 1:
+            moved[old] = found[0]
     return {function: function for function in record.functions if function in current} | moved
 
 

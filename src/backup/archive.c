@@ -8,8 +8,8 @@
 #include "backup/restic/reader.h"
 #include "backup/sha256.h"
 #include "backup/vm_config.h"
-#include "storage/dir_priv.h"
-#include "storage/open.h"
+#include "storage/files/open.h"
+#include "storage/plugins/dir_priv.h"
 #include "storage/restic/store.h"
 
 enum { LOG_TAIL_BYTES = 256 * 1024 };

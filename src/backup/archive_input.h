@@ -1,5 +1,5 @@
 #pragma once
-#include "storage/files.h"
+#include "storage/files/files.h"
 
 /*
  * The bytes of an archive on their way out of a file: one thread reads and hashes them, and another

@@ -1,6 +1,6 @@
 #pragma once
 #include <stdatomic.h>
-#include "storage/files.h"
+#include "storage/files/files.h"
 
 /* The bytes of an archive on their way into a file: compressed by zstd's threads, then hashed and
  * written by another thread. */

@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "backup/core/vma_header.h"
 #include "backup/read_ahead.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 #include "sys/space.h"
 
 static_assert((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);

@@ -2,7 +2,7 @@
 #include "backup/core/progress.h"
 #include "backup/disk.h"
 #include "storage/activation.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
 

@@ -7,7 +7,8 @@
 #include <unistd.h>
 #include "backup/core/progress.h"
 #include "backup/helper.h"
-#include "storage/open_volume.h"
+#include "storage/config/remembered.h"
+#include "storage/files/open_volume.h"
 #include "sys/clock.h"
 #include "sys/progress.h"
 #include "sys/fd.h"

@@ -4,7 +4,8 @@
 #include "backup/helper_priv.h"
 #include "backup/queue.h"
 #include "backup/restic/steps.h"
-#include "storage/open_volume.h"
+#include "storage/config/remembered.h"
+#include "storage/files/open_volume.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 #include <stdatomic.h>
 #include "backup/helper.h"
-#include "storage/files.h"
+#include "storage/files/files.h"
 
 /* Inside the helper process. */
 typedef struct {

@@ -3,8 +3,8 @@
 #include "backup/archive.h"
 #include "backup/vm_config.h"
 #include "guest/core/schema.h"
-#include "storage/approvals.h"
-#include "storage/trust.h"
+#include "storage/files/approvals.h"
+#include "storage/files/trust.h"
 #include "sys/log.h"
 
 static bool

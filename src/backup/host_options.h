@@ -6,7 +6,7 @@
 /*
  * The options of a VM that give it access to its host, such as `args`. Anyone who can write to an
  * untrusted storage can put them into an archive. So a restore from there accepts only the values
- * that the cluster has recorded for that VM (storage/approvals.h).
+ * that the cluster has recorded for that VM (storage/files/approvals.h).
  */
 
 /** backup_add_host_options: adds those of @section to @approvals */

@@ -4,6 +4,7 @@
 #include "backup/restic/site.h"
 #include "backup/sha256.h"
 #include "storage/backup.h"
+#include "storage/config/backup_cluster.h"
 #include "storage/restic/backups.h"
 
 struct BackupOrigins {

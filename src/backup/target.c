@@ -7,7 +7,7 @@
 #include "backup/sha256.h"
 #include "storage/backup.h"
 #include "storage/medium.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 

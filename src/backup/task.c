@@ -14,7 +14,7 @@
 #include "backup/weakness.h"
 #include "guest/config/file.h"
 #include "guest/device/hook_script.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"

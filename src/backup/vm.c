@@ -13,8 +13,9 @@
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "storage/backup.h"
+#include "storage/config/backup_cluster.h"
 #include "storage/medium.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
 #include "storage/restic/store.h"
 #include "sys/clock.h"
 

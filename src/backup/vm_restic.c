@@ -5,7 +5,7 @@
 #include "backup/restic/compaction.h"
 #include "backup/vm_priv.h"
 #include "notify/notify.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
 #include "storage/restic/core/comparison.h"
 #include "storage/restic/state.h"
 #include "sys/clock.h"

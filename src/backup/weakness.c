@@ -3,7 +3,7 @@
 #include "backup/vm_config.h"
 #include "base/network_fs.h"
 #include "guest/config/file.h"
-#include "storage/folder.h"
+#include "storage/files/folder.h"
 #include "storage/restic/store.h"
 
 /* Reads only the list of mounts, because a dead server would block anything else. */

@@ -10,9 +10,9 @@
 #include "guest/core/block_address.h"
 #include "block/libnbd_loader.h"
 #include "block/server.h"
-#include "storage/deadline.h"
-#include "storage/handle.h"
-#include "storage/open_volume.h"
+#include "storage/files/handle.h"
+#include "storage/files/open_volume.h"
+#include "storage/node/deadline.h"
 #include "sys/clock.h"
 #include "sys/space.h"
 

@@ -6,7 +6,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "block/image.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 
 /* zfs-fuse cannot be told from other file systems of FUSE. */
 static bool

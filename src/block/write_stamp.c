@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "block/image_seal.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 
 #define NS_PER_S G_GINT64_CONSTANT(1000000000)
 

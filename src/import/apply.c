@@ -15,9 +15,9 @@
 #include "ops/cluster/tree.h"
 #include "ops/conversion/table.h"
 #include "ops/ha/files.h"
-#include "storage/approvals.h"
 #include "storage/core/claim_file.h"
 #include "storage/core/media.h"
+#include "storage/files/approvals.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 

@@ -1,8 +1,8 @@
 /* Storages. None is activated: that would mount and log in while the old cluster still runs. */
 #include <string.h>
 #include "import/check.h"
-#include "storage/mark.h"
-#include "storage/types.h"
+#include "storage/files/mark.h"
+#include "storage/storage.h"
 
 #define STORAGE_FILE "storage.cfg"
 

@@ -4,8 +4,8 @@
 #include "base/plural.h"
 #include "cluster/corosync_conf.h"
 #include "monitor/doctor_media.h"
-#include "storage/state.h"
-#include "storage/state_medium.h"
+#include "storage/config/state.h"
+#include "storage/config/state_medium.h"
 
 enum { STORAGE_LOST_MS = 30 * 1000, LINK_DOWN_MS = 30 * 1000, DAY_S = 24 * 3600 };
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "monitor/facts.h"
 #include "notify/core/conditions.h"
-#include "storage/image.h"
+#include "storage/files/image.h"
 
 /* The checks behind the notification conditions. Each adds what is wrong now to @findings, under
  * keys that start with the prefix named here. One that returns false could not tell. */

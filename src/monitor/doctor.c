@@ -39,7 +39,7 @@
 #include "notify/core/config.h"
 #include "notify/core/ledger.h"
 #include "notify/store.h"
-#include "storage/deadline.h"
+#include "storage/node/deadline.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/version.h"

@@ -1,5 +1,5 @@
 #include "monitor/doctor_claims.h"
-#include "storage/claim_conflicts.h"
+#include "storage/volume/claim_conflicts.h"
 
 static void
 report(const ClaimHolder *one, const ClaimHolder *other, gpointer doctor)

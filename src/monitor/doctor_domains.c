@@ -1,7 +1,7 @@
 #include "monitor/doctor_domains.h"
 #include "ha/crm_socket.h"
 #include "monitor/domains.h"
-#include "storage/deadline.h"
+#include "storage/node/deadline.h"
 
 enum { CRM_WAIT_MS = 3000 };
 

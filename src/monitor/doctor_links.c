@@ -1,9 +1,9 @@
 #include "monitor/doctor_links.h"
 #include <errno.h>
-#include "storage/deadline.h"
-#include "storage/open.h"
-#include "storage/outside_links.h"
-#include "storage/plugin.h"
+#include "storage/files/open.h"
+#include "storage/files/outside_links.h"
+#include "storage/node/deadline.h"
+#include "storage/plugins/plugin.h"
 #include "storage/probe.h"
 
 enum { SEARCH_MS = 2000, NAMED_MAX = 20 };

@@ -1,9 +1,9 @@
 #include "monitor/doctor_media.h"
 #include <string.h>
+#include "storage/config/state.h"
+#include "storage/config/state_medium.h"
 #include "storage/core/type.h"
 #include "storage/medium.h"
-#include "storage/state.h"
-#include "storage/state_medium.h"
 
 static void
 describe(JsonObject *row, const char *kind, const char *node, const char *command)

@@ -9,7 +9,7 @@
 #include "monitor/doctor_confinement.h"
 #include "monitor/doctor_host.h"
 #include "needs/node.h"
-#include "storage/state.h"
+#include "storage/config/state.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

@@ -10,7 +10,7 @@
 #include "monitor/exposition.h"
 #include "monitor/facts.h"
 #include "notify/store.h"
-#include "storage/state.h"
+#include "storage/config/state.h"
 #include "sys/clock.h"
 #include "view/samples.h"
 

@@ -1,7 +1,7 @@
 #include "monitor/upgrade_writers.h"
 #include <string.h>
 #include "guest/core/pending.h"
-#include "storage/claim_conflicts.h"
+#include "storage/volume/claim_conflicts.h"
 #include "sys/file.h"
 
 static void

@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "storage/core/volume_id.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
+#include "storage/storage.h"
+#include "storage/volume_handle.h"
 
 enum { ACTIVATION_TRIES = 5 };
 

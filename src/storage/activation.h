@@ -1,5 +1,5 @@
 #pragma once
-#include "storage/handle.h"
+#include "storage/files/handle.h"
 
 /*
  * Activation of volumes on this node. storage_path() only computes a name; code that reads or

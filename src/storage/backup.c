@@ -2,8 +2,8 @@
 #include <errno.h>
 #include <string.h>
 #include "storage/core/volume_id.h"
-#include "storage/dir_priv.h"
-#include "storage/plugin.h"
+#include "storage/plugins/dir_priv.h"
+#include "storage/plugins/plugin.h"
 #include "storage/restic/backups.h"
 
 #define NO_LIMIT (-1)
@@ -103,28 +103,6 @@ storage_backup_protect(StorageSet *set, const char *volid, bool on, GError **err
 {
     return (!on || check_limit(set, volid, error))
            && put(set, volid, ".protected", on ? "" : NULL, error);
-}
-
-char *
-storage_backup_cluster(CfsClient *cfs, GError **error)
-{
-    g_autoptr(CfsClient) own = cfs == nullptr ? cfs_client_connect("backup", error) : nullptr;
-
-    if (cfs == nullptr && own == nullptr) {
-        return nullptr;
-    }
-    g_autoptr(JsonObject) quorum =
-        cfs_client_call(cfs != nullptr ? cfs : own, "quorum", nullptr, CFS_TIMEOUT_MS, error);
-    if (quorum == nullptr) {
-        return nullptr;
-    }
-    JsonObject *witness = q_json_object(quorum, "witness");
-    const char *id = witness != nullptr ? q_json_string(witness, "cluster", "") : "";
-    if (*id == '\0') {
-        q_set_error(error, Q_ERROR_NO_QUORUM, "this node has not joined its cluster yet");
-        return nullptr;
-    }
-    return g_strdup(id);
 }
 
 StorageOwner

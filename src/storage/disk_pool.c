@@ -4,9 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/text_lines.h"
-#include "storage/command.h"
 #include "storage/core/disk_layout.h"
-#include "storage/folder.h"
+#include "storage/files/folder.h"
+#include "storage/node/command.h"
 #include "sys/file.h"
 #include "sys/process.h"
 #include "sys/service.h"

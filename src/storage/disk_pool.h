@@ -1,7 +1,7 @@
 #pragma once
 #include "base/json.h"
 #include "base/section_config.h"
-#include "storage/disk.h"
+#include "storage/node/disk.h"
 
 /* What a node builds on its disks for a storage: a ZFS pool, a volume group, a thin pool, or a
  * file system with a mount unit. The callers check that the disks or the pool are not in use. */

@@ -3,7 +3,7 @@
 #include <string.h>
 #include "storage/core/mount_table.h"
 #include "storage/core/volume_id.h"
-#include "storage/zfspool_priv.h"
+#include "storage/zfs/zfspool_priv.h"
 #include "sys/file.h"
 
 enum { MOUNTINFO_MAX_BYTES = 4 << 20 };

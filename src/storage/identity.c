@@ -8,9 +8,9 @@
 #include "storage/core/trust.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/deadline.h"
-#include "storage/dir_priv.h"
 #include "storage/medium.h"
+#include "storage/node/deadline.h"
+#include "storage/plugins/dir_priv.h"
 #include "sys/file.h"
 
 enum { BATCH_MS = 5000, BATCH_VOLUMES = 64 };

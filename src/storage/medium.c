@@ -2,9 +2,8 @@
 #include <string.h>
 #include "cfs/client/queries.h"
 #include "storage/core/volume_id.h"
-#include "storage/mark.h"
-#include "storage/pool_mark.h"
-#include "storage/volume.h"
+#include "storage/files/mark.h"
+#include "storage/plugins/pool_mark.h"
 
 static JsonObject *
 entry_of(const StorageSet *set, const char *id)

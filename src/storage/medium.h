@@ -4,11 +4,6 @@
 
 /* The identity of a storage (core/media.h), as commands use it. storage_activate() enforces it. */
 
-/** storage_set_expect: gives a set of storage_set_parse() the @text of STORAGE_MEDIA_FILE. Without
- *  that call, or with NULL, the set accepts any medium. */
-void storage_set_expect(StorageSet *set, const char *text);
-const char *storage_set_media(const StorageSet *set); /* that text, or NULL */
-
 /** storage_batch_begin: until storage_batch_end(), each storage of @set is activated only once. It
  * is for a short loop over a VM's volumes. */
 void storage_batch_begin(StorageSet *set);
@@ -36,7 +31,6 @@ MediumVerdict storage_known_verdict(const Storage *storage); /* by this node's m
  *  @name: the ID of a storage or volume. @other: (nullable): NULL for any other node */
 [[nodiscard]] bool storage_is_same_on(StorageSet *set, const char *name, const char *node,
                                       const char *other);
-const char *storage_set_node(const StorageSet *set);
 
 /** storage_adopt: marks what is at the storage's path, and records it as this node's medium.
  *  @force: also if a file system or share seems to be missing there */

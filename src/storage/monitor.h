@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client/client.h"
+#include "storage/config/state.h"
 
 /*
  * Watches every storage of this node: a probe every few seconds, each in a process of its own and
@@ -18,8 +18,6 @@
  * With "read-only":true a storage can be read. Such a one is "lost" only if it holds disks of VMs.
  */
 typedef struct StorageMonitor StorageMonitor;
-
-#define STORAGE_STATUS_KEY "storage"
 
 /** storage_monitor_new: needs a main loop. @helper: program and word whose process calls
  *  storage_probe_main(); its mode is added as an argument. NULL-terminated, borrowed. */

@@ -1,9 +1,9 @@
 #include "storage/partial.h"
 #include <errno.h>
 #include "base/property_string.h"
-#include "storage/deadline.h"
-#include "storage/files.h"
-#include "storage/plugin.h"
+#include "storage/files/files.h"
+#include "storage/node/deadline.h"
+#include "storage/plugins/plugin.h"
 
 enum { REMOVE_MS = 5000 };
 

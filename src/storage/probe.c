@@ -10,10 +10,10 @@
 #include "base/json.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"
-#include "storage/files.h"
-#include "storage/mark.h"
+#include "storage/files/files.h"
+#include "storage/files/mark.h"
 #include "storage/medium.h"
-#include "storage/pool_mark.h"
+#include "storage/plugins/pool_mark.h"
 #include "sys/process.h"
 
 enum { SECTION_MAX_BYTES = 65536, PROBE_FILE_BYTES = 4096, ZFS_MAGIC = 0x2fc12fc1 };

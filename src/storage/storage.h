@@ -1,37 +1,38 @@
 #pragma once
-#include "cfs/client/client.h"
-#include "storage/core/storage_cfg.h"
+#include "storage/config/reports.h"
+#include "storage/config/set.h"
+#include "storage/core/volume_id.h"
 
 /*
  * Storages as guests and commands use them. Definitions come from storage.cfg (storage/core), work
- * is done by the plugin of the type (storage/plugin.h). A Storage is one consistent reading of
+ * is done by the plugin of the type (plugins/plugin.h). A Storage is one consistent reading of
  * storage.cfg with this node's point of view; it goes stale, so open it for one piece of work.
  */
-typedef struct StorageSet StorageSet; /* all of storage.cfg */
-typedef struct Storage Storage;       /* one of them, usable here; borrowed from its set */
-
-/** storage_set_read: reads storage.cfg; `local` is always in it. */
-StorageSet *storage_set_read(CfsClient *cfs, GError **error);
-/** storage_set_parse: the same from a text, as @node sees it. @text NULL: no file. */
-StorageSet *storage_set_parse(const char *text, const char *node);
-void storage_set_free(StorageSet *set);
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageSet, storage_set_free)
-
-const StorageConfig *storage_set_config(const StorageSet *set); /* borrowed */
-GPtrArray *storage_set_ids(StorageSet *set); /* const char *, sorted; container to free */
-const QSection *storage_set_section(StorageSet *set, const char *id,
-                                    GError **error); /* also of disabled ones */
-bool storage_volume_is_local(StorageSet *set,
-                             const char *volid); /* false: or its storage is unknown */
+typedef struct Storage Storage; /* a storage of a StorageSet, usable here; borrowed from its set */
 
 /** storage_get: Errors: "storage 'X' does not exist", "storage 'X' is disabled",
  *  "storage 'X' is not available on node 'N'", unsupported type. */
 Storage *storage_get(StorageSet *set, const char *id, GError **error);
 
-/** storage_available_on: whether a guest with a disk on @id could run on @node, by configuration.
- */
-bool storage_available_on(StorageSet *set, const char *id, const char *node, GError **error);
+/** storage_of_volume: storage_get() for the storage of @volid.
+ *  @id: (out) (transfer full): @volid, parsed; only on success */
+Storage *storage_of_volume(StorageSet *set, const char *volid, VolumeId **id, GError **error);
 
+/** storage_blame: prefixes @error with the storage, and adds Q_REASON_STORAGE_FAULT. Returns: false
+ */
+bool storage_blame(GError **error, const char *id);
+
+/** storage_type_is_supported: storage.cfg may also have types that cannot be used, such as "pbs".
+ */
+bool storage_type_is_supported(const char *type);
+
+typedef struct StoragePlugin StoragePlugin;
+const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */
+
+/* All of these are borrowed from the set. */
+const StoragePlugin *storage_plugin(const Storage *storage);
+const QSection *storage_section(const Storage *storage);
+StorageSet *storage_set_of(const Storage *storage);
 const char *storage_id(const Storage *storage);
 const char *storage_type(const Storage *storage);
 /** storage_is_lost: this node's monitor says that it does not answer, or that the VMs' disks
@@ -44,15 +45,6 @@ bool storage_has_content(const Storage *storage, const char *content); /* "image
 /** storage_activate: makes it usable (idempotent); waits at most a few seconds. */
 bool storage_activate(Storage *storage, GError **error);
 
-typedef struct {
-    bool active;
-    bool is_read_only; /* only from storage_status_known() */
-    uint64_t total_bytes, used_bytes, avail_bytes;
-    char *why;            /* not active: the reason */
-    int64_t lost_since_s; /* not active: wall clock; 0: not known */
-} StorageStatus;
-void storage_status_clear(StorageStatus *status);
-
 /** storage_status: asks the storage itself, which may take as long as its server likes. */
 void storage_status(Storage *storage, StorageStatus *status);
 
@@ -63,21 +55,6 @@ void storage_status_known(Storage *storage, StorageStatus *status);
 /** storage_is_thin: whether a new image of @format takes space only where it is written. */
 bool storage_is_thin(const Storage *storage, const char *format);
 
-typedef struct {
-    char *volid; /* "local:100/vm-100-disk-0.qcow2" */
-    char *content;
-    char *format;
-    uint32_t vmid; /* owner; 0: none */
-    uint64_t size_bytes, used_bytes;
-    uint64_t reserved_bytes; /* the part of @used_bytes that is only reserved (thick zvols) */
-    int64_t ctime_s;
-    char *parent; /* backing volume, or NULL */
-    char *notes;  /* of a backup, or NULL */
-    bool is_protected;
-} StorageVolume;
-void storage_volume_free(StorageVolume *volume);
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageVolume, storage_volume_free)
-
 /** storage_list: @content NULL: all; @vmid 0: all. (transfer full) (element-type StorageVolume) */
 GPtrArray *storage_list(Storage *storage, const char *content, uint32_t vmid, GError **error);
 
@@ -87,6 +64,9 @@ StorageVolume *storage_volume_stat(StorageSet *set, const char *volid, GError **
 /** storage_open: makes a volume usable on this node, before QEMU opens it: some types map or mount
  * it (idempotent). A file on an untrusted storage is checked as in handle.h. */
 bool storage_open(StorageSet *set, const char *volid, GError **error);
+
+/** storage_open_base: (transfer full): the device of the LUN that the option `base` names */
+char *storage_open_base(Storage *storage, GError **error);
 
 /** storage_open_locks: whether storage_open() waits for a lock that storage_take() would break. */
 bool storage_open_locks(const Storage *storage);
@@ -100,28 +80,3 @@ bool storage_take(StorageSet *set, const char *volid, GError **error);
  */
 char *storage_path(StorageSet *set, const char *volid, char **format, uint32_t *vmid,
                    char **content, GError **error);
-
-/** storage_check_makes_images: whether storage_alloc() can make images on @id, on any node. */
-[[nodiscard]] bool storage_check_makes_images(StorageSet *set, const char *id, GError **error);
-
-/**
- * storage_alloc:
- * @name: (nullable): NULL: the lowest free "vm-VMID-disk-N"
- * @format: (nullable): NULL: the storage's default
- *
- * Under the storage's lock (a cfs lease if shared). Refused before anything is made if the file
- * system has no room for the image.
- *
- * Returns: (transfer full): the volume id
- */
-char *storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                    const char *name, const char *format, uint64_t size_bytes, GError **error);
-
-/** storage_alloc_replica: likewise, and @name may be that of a template's base image. */
-char *storage_alloc_replica(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                            const char *name, const char *format, uint64_t size_bytes,
-                            GError **error);
-
-/** storage_free: deletes one volume. Q_ERROR_NOT_FOUND if it is not there; refuses what it does not
- *  understand as a volume of this storage. */
-bool storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error);

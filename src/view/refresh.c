@@ -3,9 +3,9 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "ha/core/model/status_groups.h"
+#include "storage/config/state.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
-#include "storage/state.h"
 
 /* What a guest's row was made of: unless that differs, the row stays. */
 typedef struct {

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/volume.h"
 
 /* Every tool is this script: it notes its words and answers from a file, if there is one. */
 static const char tool[] = "#!/bin/sh\n"

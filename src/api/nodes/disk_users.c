@@ -4,11 +4,11 @@
 #include "cfs/client/queries.h"
 #include "guest/core/references.h"
 #include "guest/power/lifecycle.h"
-#include "storage/claims.h"
 #include "storage/core/disk_layout.h"
-#include "storage/iscsi.h"
-#include "storage/mark.h"
+#include "storage/files/mark.h"
 #include "storage/medium.h"
+#include "storage/plugins/iscsi.h"
+#include "storage/volume/claims.h"
 
 static StorageSet *
 read_storages(ApiCall *call, GError **error)

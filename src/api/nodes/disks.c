@@ -4,7 +4,7 @@
 #include "api/index.h"
 #include "base/property_string.h"
 #include "storage/core/disk_health.h"
-#include "storage/disk.h"
+#include "storage/node/disk.h"
 #include "sys/file.h"
 #include "sys/process.h"
 

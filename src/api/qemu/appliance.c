@@ -11,9 +11,9 @@
 #include "guest/core/ovf.h"
 #include "guest/device/efi_keys.h"
 #include "ops/vm/create.h"
-#include "storage/image.h"
-#include "storage/open.h"
-#include "storage/plugin.h"
+#include "storage/files/image.h"
+#include "storage/files/open.h"
+#include "storage/plugins/plugin.h"
 #include "sys/file.h"
 #include "sys/process.h"
 #include "sys/space.h"
@@ -33,7 +33,7 @@ typedef struct {
 
 typedef struct {
     char *path; /* of the manifest or the archive */
-    char *root; /* (nullable): of its storage, if that is untrusted (storage/open.h) */
+    char *root; /* (nullable): of its storage, if that is untrusted (storage/files/open.h) */
     StoragePin source;
     GArray *pins; /* (nullable): StoragePin, of the disks beside a manifest */
     bool is_archive;

@@ -7,7 +7,7 @@
 #include "replication/replica/claim.h"
 #include "replication/replica/own_check.h"
 #include "replication/replica/store.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /* Guests made of others, and disks made of images. */
 

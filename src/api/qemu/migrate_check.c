@@ -7,7 +7,7 @@
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate.h"
 #include "replication/state/volumes.h"
-#include "storage/state.h"
+#include "storage/config/state.h"
 
 /* The look before a migration, in the shape that existing clients read. */
 

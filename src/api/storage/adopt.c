@@ -1,9 +1,9 @@
 #include "api/storage/adopt.h"
 #include <syslog.h>
 #include "api/storage/storage_priv.h"
+#include "storage/config/state.h"
+#include "storage/config/state_medium.h"
 #include "storage/medium.h"
-#include "storage/state.h"
-#include "storage/state_medium.h"
 #include "sys/wait.h"
 
 constexpr int ACTIVE_WAIT_MS = 5000;

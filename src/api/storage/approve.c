@@ -5,10 +5,10 @@
 #include "backup/archive.h"
 #include "backup/host_options.h"
 #include "guest/device/hook_script.h"
-#include "storage/approvals.h"
 #include "storage/core/volume_id.h"
-#include "storage/open.h"
-#include "storage/plugin.h"
+#include "storage/files/approvals.h"
+#include "storage/files/open.h"
+#include "storage/plugins/plugin.h"
 
 typedef struct {
     char *node;
@@ -22,7 +22,7 @@ static const ApiParam approve_params[] = {
     { 0 },
 };
 
-/* @root: (out) (transfer full) (nullable): as in storage/open.h. Returns: (transfer full) */
+/* @root: (out) (transfer full) (nullable): as in storage/files/open.h. Returns: (transfer full) */
 static char *
 find_file(StorageSet *set, const char *name, char **root, GError **error)
 {

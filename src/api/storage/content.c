@@ -21,6 +21,7 @@
 #include "storage/restic/rehearsals.h"
 #include "storage/storage.h"
 #include "storage/upload.h"
+#include "storage/volume/allocate.h"
 
 /* Storages on a node: state, volumes. */
 

@@ -11,7 +11,8 @@
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
 #include "storage/upload.h"
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/volume.h"
 #include "sys/process.h"
 #include "sys/space.h"
 

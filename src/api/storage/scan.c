@@ -1,6 +1,6 @@
 #include "api/index.h"
 #include "api/storage/methods.h"
-#include "storage/scan.h"
+#include "storage/node/scan.h"
 
 /* What a server or this node offers to whoever wants to add a storage. */
 

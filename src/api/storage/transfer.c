@@ -10,7 +10,7 @@
 #include "api/files.h"
 #include "api/storage/methods.h"
 #include "backup/archive.h"
-#include "storage/transfer.h"
+#include "storage/volume/transfer.h"
 #include "sys/fd.h"
 #include "sys/tcp.h"
 

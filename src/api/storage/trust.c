@@ -1,5 +1,5 @@
 #include "api/storage/trust.h"
-#include "storage/trust.h"
+#include "storage/files/trust.h"
 
 bool
 api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config, const char *id,

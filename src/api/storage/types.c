@@ -1,6 +1,6 @@
-#include "storage/types.h"
 #include "api/storage/storage_priv.h"
 #include "storage/core/type.h"
+#include "storage/storage.h"
 
 static const ApiColumn type_columns[] = {
     { "type", API_STRING, .doc = "Type." },

@@ -4,7 +4,7 @@
 #include "backup/restic/config_archives.h"
 #include "backup/restic/salvage.h"
 #include "base/plural.h"
-#include "storage/folder.h"
+#include "storage/files/folder.h"
 #include "storage/restic/command.h"
 #include "storage/restic/completeness.h"
 #include "sys/clock.h"

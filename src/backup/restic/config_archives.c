@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "storage/backup.h"
+#include "storage/config/backup_cluster.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"

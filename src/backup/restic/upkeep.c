@@ -6,6 +6,7 @@
 #include "backup/restic/site.h"
 #include "notify/notify.h"
 #include "storage/backup.h"
+#include "storage/config/backup_cluster.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/completeness.h"

@@ -4,7 +4,7 @@
 #include "guest/config/branches.h"
 #include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "storage/move_note.h"
+#include "storage/volume/move_note.h"
 
 char *
 guest_import_state(CfsClient *cfs, GError **error)

@@ -1,7 +1,7 @@
 #include "guest/config/volume_claims.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
-#include "storage/claims.h"
+#include "storage/volume/claims.h"
 
 constexpr int COMMIT_TRIES = 64; /* VMs with LUNs that start for the first time share one file */
 constexpr int BACKOFF_MAX_US = 20'000;

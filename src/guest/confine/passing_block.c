@@ -10,11 +10,11 @@
 #include "guest/core/block_address.h"
 #include "guest/core/ceph_keyring.h"
 #include "storage/core/qcow2_links.h"
-#include "storage/approvals.h"
-#include "storage/confined_images.h"
-#include "storage/trust.h"
-#include "storage/nfs_head.h"
-#include "storage/open_volume.h"
+#include "storage/files/approvals.h"
+#include "storage/files/confined_images.h"
+#include "storage/files/open_volume.h"
+#include "storage/files/trust.h"
+#include "storage/node/nfs_head.h"
 #include "sys/file.h"
 
 enum { HEAD_BYTES = 64 * 1024, ALIGN_BYTES = 4096, CHAIN_MAX = 32, CONF_MAX_BYTES = 1 << 20 };

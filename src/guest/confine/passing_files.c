@@ -8,8 +8,8 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "guest/core/option_parts.h"
-#include "storage/approvals.h"
-#include "storage/open.h"
+#include "storage/files/approvals.h"
+#include "storage/files/open.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 

@@ -2,7 +2,7 @@
 #include "guest/confine/passing.h"
 
 /* The files of a VM's `args` (guest/core/confine_args.h). On an untrusted storage or a share, their
- * paths are resolved as storage/open.h describes. */
+ * paths are resolved as storage/files/open.h describes. */
 
 /** passing_path_is_untrusted: whether that applies to @path */
 [[nodiscard]] bool passing_path_is_untrusted(const char *path);

@@ -5,6 +5,8 @@
 #include "guest/volume/disks.h"
 #include "storage/activation.h"
 #include "storage/core/volume_id.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume_handle.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

@@ -4,9 +4,10 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "storage/approvals.h"
-#include "storage/handle.h"
-#include "storage/open.h"
+#include "storage/files/approvals.h"
+#include "storage/files/handle.h"
+#include "storage/files/open.h"
+#include "storage/volume_handle.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 

@@ -2,7 +2,7 @@
 #include "storage/storage.h"
 
 /*
- * A hook script runs as root, so it has to be root's. On a trusted storage (storage/trust.h)
+ * A hook script runs as root, so it has to be root's. On a trusted storage (storage/files/trust.h)
  * it is, whatever it holds. On an untrusted one it is only while its content is what root has
  * approved, for example by setting `hookscript`. The approval belongs to the volume, so it also
  * holds for clones. A @name is a VM's volume, or the absolute path of a backup's script.

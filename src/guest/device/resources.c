@@ -14,12 +14,12 @@
 #include "guest/volume/disks.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
-#include "storage/backing.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/reserve.h"
 #include "needs/apart.h"
-#include "storage/state.h"
+#include "storage/config/state.h"
+#include "storage/files/backing.h"
+#include "storage/volume/reserve.h"
 #include "sys/wait.h"
 
 enum { FACTS_WAIT_MS = 2000, FACTS_POLL_MS = 20 };

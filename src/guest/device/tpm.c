@@ -11,7 +11,7 @@
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
 #include "guest/qemu/launch.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 #include "storage/storage.h"
 #include "sys/file.h"
 #include "sys/process.h"

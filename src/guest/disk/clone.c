@@ -15,7 +15,7 @@
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
 

@@ -15,8 +15,8 @@
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/volume/disks.h"
-#include "storage/open_volume.h"
-#include "storage/volume.h"
+#include "storage/files/open_volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 
 #define RESIZE_MS 60000

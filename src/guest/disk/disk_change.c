@@ -18,9 +18,9 @@
 #include "guest/volume/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/move_note.h"
-#include "storage/reserve.h"
-#include "storage/volume.h"
+#include "storage/volume/move_note.h"
+#include "storage/volume/reserve.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
 

@@ -7,8 +7,8 @@
 #include "guest/operation/operation.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
-#include "storage/open_volume.h"
-#include "storage/volume.h"
+#include "storage/files/open_volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 
 #define BITMAP "precopy"

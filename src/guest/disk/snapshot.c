@@ -9,8 +9,8 @@
 #include "guest/operation/stored.h"
 #include "guest/power/state.h"
 #include "guest/volume/disks.h"
-#include "storage/deletion_gate.h"
-#include "storage/volume.h"
+#include "storage/volume/deletion_gate.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 

@@ -1,7 +1,7 @@
 #include "guest/fault/disk_faults.h"
 #include "guest/fault/table.h"
 #include "guest/qemu/process.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 
 /* quorate-lrmd publishes the record within 1 s, and the LRM reads that within 1.5 s. */
 constexpr int64_t LRM_NOTICED_MS = 5000;

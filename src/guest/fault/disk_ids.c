@@ -1,8 +1,8 @@
 #include "guest/fault/disk_ids.h"
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
-#include "storage/iscsi.h"
-#include "storage/scsi_disk.h"
+#include "storage/node/scsi_disk.h"
+#include "storage/plugins/iscsi.h"
 
 constexpr int SINCE_VERSION = 6; /* a node of 0.5.0 would not forget a detached disk */
 constexpr int WRITE_TRIES = 5;

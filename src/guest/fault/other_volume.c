@@ -1,7 +1,7 @@
 #include "cfs/client/queries.h"
 #include "guest/fault/table.h"
-#include "storage/claims.h"
 #include "storage/core/volume_id.h"
+#include "storage/volume/claims.h"
 
 /* An editor has changed the volume of a running VM's drive. The target of a migration would open
  * that one, which the VM has not claimed and which has other data. */

@@ -8,7 +8,7 @@
 #include "guest/qemu/qmp.h"
 #include "storage/core/volume_id.h"
 #include "storage/identity.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/wait.h"
 
 /* D3: a disk whose line was deleted, or cut off with the end of the file, is still the VM's. */

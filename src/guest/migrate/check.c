@@ -7,9 +7,9 @@
 #include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
 #include "storage/core/type.h"
-#include "storage/disk_fault_record.h"
 #include "storage/medium.h"
-#include "storage/volume.h"
+#include "storage/node/disk_fault_record.h"
+#include "storage/volume/volume.h"
 
 /* The checks of needs/needs.h for a real migration: the source runs those that follow from
  * configuration files, and the target looks up its own host resources. */

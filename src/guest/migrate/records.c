@@ -4,7 +4,7 @@
 #include "guest/core/volumes.h"
 #include "guest/fault/disk_list.h"
 #include "guest/migrate/migrate_priv.h"
-#include "storage/claims.h"
+#include "storage/volume/claims.h"
 
 /* The records of a migration: what is committed, and the two updates that end it (S47). */
 

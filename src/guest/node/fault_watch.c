@@ -6,7 +6,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 #include "sys/log.h"
 #include "sys/wait.h"
 

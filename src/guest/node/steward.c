@@ -15,7 +15,7 @@
 #include "guest/power/lifecycle_priv.h"
 #include "guest/power/restore_task.h"
 #include "guest/qemu/frozen.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 #include "sys/log.h"
 
 #define ROUND_S 60

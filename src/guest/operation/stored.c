@@ -7,9 +7,9 @@
 #include "guest/fault/disk_list.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/qemu/process.h"
-#include "storage/reserve.h"
-#include "storage/volume.h"
-#include "storage/zero.h"
+#include "storage/node/zero.h"
+#include "storage/volume/reserve.h"
+#include "storage/volume/volume.h"
 
 enum { COMMIT_TRIES = 8 };
 

@@ -20,7 +20,7 @@
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
 #include "storage/activation.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 #include "sys/clock.h"
 
 #define STOP_S 60

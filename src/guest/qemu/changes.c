@@ -9,7 +9,7 @@
 #include "storage/core/qcow2_links.h"
 #include "guest/core/tracking_name.h"
 #include "guest/qemu/zvol_mark.h"
-#include "storage/deadline.h"
+#include "storage/node/deadline.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"

@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/gate_priv.h"
-#include "storage/deadline.h"
+#include "storage/node/deadline.h"
 #include "sys/file.h"
 
 #define VFIO "/dev/vfio/"

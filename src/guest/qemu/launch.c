@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "guest/qemu/process_setup.h"
 #include "guest/qemu/qmp.h"
-#include "storage/image.h"
+#include "storage/files/image.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"

@@ -12,7 +12,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 #include "sys/clock.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"

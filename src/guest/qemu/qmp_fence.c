@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "guest/qemu/corrupt.h"
 #include "guest/qemu/qmp.h"
-#include "storage/disk_fault_record.h"
+#include "storage/node/disk_fault_record.h"
 
 enum { INPUT_MAX_BYTES = 4 << 20 };
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/core/block_address.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/wait.h"

@@ -3,8 +3,8 @@
 #include "base/sorted.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
-#include "storage/lock.h"
-#include "storage/reserve.h"
+#include "storage/config/lock.h"
+#include "storage/volume/reserve.h"
 
 enum { LOCK_WAIT_MS = 10000 };
 

@@ -1,7 +1,7 @@
 #include "guest/volume/image_writers.h"
 #include <sys/stat.h>
 #include "guest/volume/image_locks.h"
-#include "storage/openers.h"
+#include "storage/files/openers.h"
 
 /* Returns: (transfer full) (nullable) */
 static char *

@@ -10,9 +10,9 @@
 #include "guest/operation/write.h"
 #include "guest/qemu/process.h"
 #include "storage/activation.h"
-#include "storage/image.h"
-#include "storage/open.h"
-#include "storage/volume.h"
+#include "storage/files/image.h"
+#include "storage/files/open.h"
+#include "storage/volume/volume.h"
 #include "sys/stop.h"
 
 typedef struct {

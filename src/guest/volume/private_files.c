@@ -8,7 +8,7 @@
 #include "guest/core/shell_split.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/trust.h"
+#include "storage/files/trust.h"
 
 static int64_t
 discard_descriptor(Passing *passing, int fd, const char *label, GError **error)

@@ -6,14 +6,15 @@
 #include "guest/core/references.h"
 #include "guest/operation/core/effect.h"
 #include "guest/qemu/frozen.h"
+#include "storage/config/lock.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
-#include "storage/deletion_gate.h"
 #include "storage/identity.h"
-#include "storage/lock.h"
-#include "storage/reserve.h"
-#include "storage/stage.h"
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/deletion_gate.h"
+#include "storage/volume/reserve.h"
+#include "storage/volume/stage.h"
+#include "storage/volume/volume.h"
 
 /* A volume that is to be freed or renamed. */
 typedef struct {

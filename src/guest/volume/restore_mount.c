@@ -11,6 +11,7 @@
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/core/manifest.h"
+#include "storage/storage.h"
 #include "sys/fd.h"
 #include "sys/paths.h"
 #include "sys/process.h"

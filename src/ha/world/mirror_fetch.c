@@ -7,8 +7,8 @@
 #include "ha/core/model/status.h"
 #include "ha/world/mirror_priv.h"
 #include "needs/node.h"
+#include "storage/config/state.h"
 #include "storage/monitor.h"
-#include "storage/state.h"
 #include "sys/log.h"
 #include "witness/client.h"
 

@@ -8,9 +8,9 @@
 #include "ha/world/mirror_priv.h"
 #include "needs/node.h"
 #include "rpc/frame.h"
+#include "storage/config/state.h"
 #include "storage/core/disk_fault.h"
 #include "storage/monitor.h"
-#include "storage/state.h"
 #include "sys/clock.h"
 
 void

@@ -13,10 +13,10 @@
 #include "ha/world/world_priv.h"
 #include "needs/apart.h"
 #include "replication/core/job.h"
+#include "storage/config/state.h"
+#include "storage/config/state_medium.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
-#include "storage/state.h"
-#include "storage/state_medium.h"
 #include "sys/clock.h"
 
 #define HA_RESOURCES "ha/resources.cfg"

@@ -8,12 +8,12 @@
 #include "guest/core/drive.h"
 #include "guest/core/shell_split.h"
 #include "guest/device/hook_script.h"
-#include "storage/approvals.h"
 #include "storage/core/type.h"
-#include "storage/files.h"
-#include "storage/outside_links.h"
-#include "storage/plugin.h"
-#include "storage/trust.h"
+#include "storage/files/approvals.h"
+#include "storage/files/files.h"
+#include "storage/files/outside_links.h"
+#include "storage/files/trust.h"
+#include "storage/plugins/plugin.h"
 #include "sys/file.h"
 
 typedef struct {

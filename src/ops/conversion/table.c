@@ -10,7 +10,7 @@
 #include "ops/conversion/encoding.h"
 #include "ops/conversion/corosync.h"
 #include "ops/conversion/shares.h"
-#include "storage/approvals.h"
+#include "storage/files/approvals.h"
 
 typedef struct {
     const char *name; /* as stored in CONVERSION_FILE */

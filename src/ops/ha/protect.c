@@ -14,7 +14,7 @@
 #include "replication/state/files.h"
 #include "replication/jobs/job_status.h"
 #include "replication/state/sync_record.h"
-#include "storage/lock.h"
+#include "storage/config/lock.h"
 #include "sys/clock.h"
 #include "sys/service.h"
 #include "sys/wait.h"

@@ -2,7 +2,7 @@
 #include "ops/cluster/membership.h"
 #include "ops/network/apply.h"
 #include "ops/setup/setup_priv.h"
-#include "storage/command.h"
+#include "storage/node/command.h"
 
 #define NODE "/nodes/localhost"
 #define LEASES "/var/lib/dhcp/dhclient.%s.leases"

@@ -9,6 +9,7 @@
 #include "backup/restic/config_archives.h"
 #include "backup/restic/site.h"
 #include "ops/config_backup.h"
+#include "storage/storage.h"
 
 typedef struct {
     ResticStore *store;

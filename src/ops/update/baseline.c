@@ -6,7 +6,7 @@
 #include "ops/ha/files.h"
 #include "ops/update/core/findings.h"
 #include "ops/update/request.h"
-#include "storage/state.h"
+#include "storage/config/state.h"
 #include "sys/wait.h"
 
 enum { HOST_CHECKS_WAIT_MS = 25000, POLL_MS = 500 };

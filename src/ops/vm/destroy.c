@@ -19,8 +19,8 @@
 #include "ops/vm/retained.h"
 #include "replication/state/files.h"
 #include "replication/replica/stale.h"
-#include "storage/deletion_gate.h"
 #include "storage/medium.h"
+#include "storage/volume/deletion_gate.h"
 
 /* The disks would return with their file system, under the ID of a later VM. */
 static bool

@@ -14,7 +14,7 @@
 #include "ops/vm/migrate.h"
 #include "replication/state/files.h"
 #include "replication/migrate/move.h"
-#include "storage/backing.h"
+#include "storage/files/backing.h"
 
 /* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
 bool

@@ -25,7 +25,7 @@
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_disks.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
 

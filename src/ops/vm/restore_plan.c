@@ -12,6 +12,7 @@
 #include "ops/vm/create.h"
 #include "ops/vm/restore.h"
 #include "storage/core/storage_key.h"
+#include "storage/volume/allocate.h"
 
 /* The restore's update proves again that the VM has stopped (S34). */
 static bool

@@ -26,7 +26,7 @@
 #include "replication/state/sync_record.h"
 #include "replication/sync/sync_schedule.h"
 #include "replication/verify/verify_schedule.h"
-#include "storage/stage.h"
+#include "storage/volume/stage.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

@@ -21,7 +21,7 @@
 #include "replication/verify/verify_pass.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 
 #define NO_RECORD "left" /* a generation with which no record of changes has begun */

@@ -3,10 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 #include "storage/core/qcow2_links.h"
-#include "storage/handle.h"
-#include "storage/image.h"
-#include "storage/open_volume.h"
-#include "storage/volume.h"
+#include "storage/files/handle.h"
+#include "storage/files/image.h"
+#include "storage/files/open_volume.h"
+#include "storage/volume/volume.h"
+#include "storage/volume_handle.h"
 
 /* (transfer full) (nullable) */
 static char *

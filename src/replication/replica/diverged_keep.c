@@ -8,8 +8,9 @@
 #include "replication/replica/diverged_priv.h"
 #include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
-#include "storage/fork.h"
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/fork.h"
+#include "storage/volume/volume.h"
 #include "sys/fd.h"
 
 enum { SPARE_PERCENT = 5 }; /* of a storage stay free for other VMs */

@@ -19,7 +19,7 @@
 #include "replication/replica/store.h"
 #include "replication/state/volumes.h"
 #include "storage/core/volume_id.h"
-#include "storage/fork.h"
+#include "storage/volume/fork.h"
 #include "sys/clock.h"
 
 enum { LOCK_WAIT_MS = 20000 };

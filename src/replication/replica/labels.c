@@ -7,8 +7,8 @@
 #include "replication/replica/store.h"
 #include "replication/state/volumes.h"
 #include "storage/core/chain.h"
-#include "storage/label.h"
-#include "storage/volume.h"
+#include "storage/volume/label.h"
+#include "storage/volume/volume.h"
 #include "sys/log.h"
 #include "sys/record.h"
 

@@ -14,8 +14,8 @@
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "storage/core/qcow2_links.h"
-#include "storage/image.h"
-#include "storage/open_volume.h"
+#include "storage/files/image.h"
+#include "storage/files/open_volume.h"
 
 /* ------------------------------------------------------------------ the other nodes */
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/core/config.h"
 #include "replication/core/replica.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /* Snapshots of the disks of a guest that is copied: replication's own (points), and the guest's. */
 

@@ -7,7 +7,7 @@
 #include "replication/state/call.h"
 #include "replication/state/files.h"
 #include "replication/replica/store.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/log.h"
 
 static bool

@@ -17,8 +17,8 @@
 #include "replication/replica/store.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
-#include "storage/label.h"
 #include "storage/medium.h"
+#include "storage/volume/label.h"
 #include "sys/log.h"
 
 enum { ANY_LOSS = -1 }; /* HA_LOSS_UNLIMITED */

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "replication/wire/stream.h"
-#include "storage/changes.h"
+#include "storage/volume/changes.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/ranges.h"
 #include "guest/core/config.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /*
  * Twin snapshots. A synchronous job writes blocks, so its target cannot receive the source's
@@ -43,7 +43,7 @@ JsonObject *twins_export(uint32_t vmid, const char *volid, size_t max_bytes);
 bool twins_import(uint32_t vmid, const char *volid, JsonObject *records, GError **error);
 
 /** twins_changes: (transfer full): where the snapshot @name may differ from the content that @base
- *  shares with its twin, as the members "written" and "holes" (storage/changes.h). */
+ *  shares with its twin, as the members "written" and "holes" (storage/volume/changes.h). */
 JsonObject *twins_changes(StorageSet *set, uint32_t vmid, const char *volid, const char *base,
                           const char *name, GError **error);
 

@@ -6,7 +6,7 @@
 #include "replication/replica/points.h"
 #include "replication/replica/store.h"
 #include "replication/replica/twins.h"
-#include "storage/lvm_undo.h"
+#include "storage/volume/lvm_undo.h"
 #include "sys/log.h"
 
 static bool

@@ -3,8 +3,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "replication/wire/stream.h"
-#include "storage/lvm_undo.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
+#include "storage/volume/lvm_undo.h"
 #include "sys/fd.h"
 #include "sys/record.h"
 #include "sys/space.h"

@@ -2,7 +2,7 @@
 #include "replication/source/run_priv.h"
 #include "replication/state/report.h"
 #include "replication/state/verify_record.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /* The part of a run that repairs what a verification has found. Each is an operation while
  * they change the record's differences. */

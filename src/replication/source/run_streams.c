@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "replication/source/run_priv.h"
-#include "storage/pump.h"
-#include "storage/stage.h"
-#include "storage/volume.h"
+#include "storage/node/pump.h"
+#include "storage/volume/stage.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 
 /* The source's side of one snapshot that is sent as a stream of its storage. */

@@ -10,8 +10,8 @@
 #include "replication/wire/holes.h"
 #include "replication/source/live.h"
 #include "replication/source/run_priv.h"
-#include "storage/handle.h"
-#include "storage/open_volume.h"
+#include "storage/files/handle.h"
+#include "storage/files/open_volume.h"
 #include "sys/clock.h"
 
 enum {

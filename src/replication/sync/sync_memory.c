@@ -3,7 +3,7 @@
 #include "block/image.h"
 #include "replication/sync/sync_session_priv.h"
 #include "replication/state/volumes.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /* Sends the memory of a new snapshot among the guest's writes. receive_memory.c lists the steps.
  * The snapshot's task holds its locks meanwhile, so the volume does not change. */

@@ -22,7 +22,7 @@
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "guest/config/record.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"

@@ -2,9 +2,9 @@
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"
 #include "replication/replica/twins.h"
-#include "storage/changes.h"
-#include "storage/raw_ranges.h"
-#include "storage/volume.h"
+#include "storage/node/raw_ranges.h"
+#include "storage/volume/changes.h"
+#include "storage/volume/volume.h"
 #include "sys/log.h"
 
 /*

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "storage/stage.h"
+#include "storage/volume/stage.h"
 
 /*
  * The target of a first transfer as snapshots, which a later run resumes. The stage keeps the

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "replication/replica/labels.h"
 #include "replication/target/receive_priv.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 
 /*
  * A session that is in sync receives the new volume with the memory of a snapshot. The source

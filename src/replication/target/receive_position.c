@@ -13,7 +13,7 @@
 #include "replication/state/verify_record.h"
 #include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

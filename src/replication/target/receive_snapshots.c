@@ -5,9 +5,9 @@
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"
 #include "storage/core/chain.h"
-#include "storage/fork.h"
-#include "storage/pump.h"
-#include "storage/zfs_cache.h"
+#include "storage/node/pump.h"
+#include "storage/volume/fork.h"
+#include "storage/zfs/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/space.h"
 

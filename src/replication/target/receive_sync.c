@@ -6,7 +6,7 @@
 #include "replication/target/receive_priv.h"
 #include "replication/target/receive_write.h"
 #include "replication/replica/twins.h"
-#include "storage/zfs_cache.h"
+#include "storage/zfs/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

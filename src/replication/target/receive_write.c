@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "guest/volume/image_locks.h"
 #include "replication/target/receive_priv.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 #include "sys/space.h"
 
 /*

@@ -9,7 +9,7 @@
 #include "replication/wire/holes.h"
 #include "replication/sync/sync_mirror.h"
 #include "replication/verify/verify.h"
-#include "storage/open_volume.h"
+#include "storage/files/open_volume.h"
 #include "sys/clock.h"
 
 #define BITMAP_JOB "verify"

@@ -53,7 +53,7 @@ typedef struct {
     StorageTypeSecret secret, second_secret;
 
     StorageClient client;
-    bool qemu_fallback;     /* in the lab, QEMU is the client (storage/lab_clients.h) */
+    bool qemu_fallback;     /* in the lab, QEMU is the client (storage/node/lab_clients.h) */
     const char *server_key; /* (nullable): names the servers, which listen on @port */
     uint16_t port;
     uint16_t more_ports[2];  /* 0: none */

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "storage/deadline.h"
+#include "storage/node/deadline.h"
 #include "storage/restic/backend.h"
 #include "sys/clock.h"
 #include "sys/fd.h"

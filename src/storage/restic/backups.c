@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
-#include "storage/backup.h"
+#include "storage/config/backup_cluster.h"
 #include "storage/restic/core/comparison.h"
 #include "storage/restic/in_use.h"
 #include "storage/restic/shared_lock.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "storage/core/prune.h"
-#include "storage/plugin.h"
+#include "storage/plugins/plugin.h"
 #include "storage/restic/catalog.h"
 
 /* The backups of a storage as volumes: listing, notes, protection, deletion and retention. */

@@ -1,5 +1,5 @@
 #include <string.h>
-#include "storage/folder.h"
+#include "storage/files/folder.h"
 #include "storage/restic/backups.h"
 
 /* The storage type restic. It holds only backups, which backup/restic writes and reads. */

@@ -1,7 +1,7 @@
 #include "../cfs/socket_world.h"
 #include "cfs/client/queries.h"
 #include "guest/config/volume_claims.h"
-#include "storage/deletion_gate.h"
+#include "storage/volume/deletion_gate.h"
 
 /* D4 and D5 against a real quorate-cfsd. The volumes need not exist. */
 

@@ -5,7 +5,8 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/volume.h"
 
 /* A node's folders and storages for one test program: in a mount namespace of its own, gone with
  * it. Storages: "files" and "common" (type dir, the latter shared), "tree" (btrfs, where there is

@@ -4,7 +4,8 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
-#include "storage/transfer.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/transfer.h"
 
 /* On a real btrfs in a file; where this machine gives none, the tests are skipped and say so. */
 

@@ -5,9 +5,10 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-#include "storage/changes.h"
-#include "storage/changes_priv.h"
-#include "storage/volume.h"
+#include "storage/plugins/changes_priv.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/changes.h"
+#include "storage/volume/volume.h"
 #include "sys/process.h"
 #include "zfs_fuse.h"
 

@@ -1,8 +1,9 @@
 #include <fcntl.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "storage/openers.h"
-#include "storage/volume.h"
+#include "storage/files/openers.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/volume.h"
 
 /* D4 on a real directory, with real processes. tests/lab/volume-claims.sh has the claims. */
 

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "storage/core/storage_cfg.h"
-#include "storage/deadline.h"
-#include "storage/folder.h"
-#include "storage/plugin.h"
+#include "storage/files/folder.h"
+#include "storage/node/deadline.h"
+#include "storage/plugins/plugin.h"
 
 /* A storage in a folder of its own; removed at the end. */
 typedef struct {

@@ -1,7 +1,8 @@
-#include "storage/fork.h"
 #include <fcntl.h>
 #include <string.h>
-#include "storage/volume.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/fork.h"
+#include "storage/volume/volume.h"
 #include "zfs_fuse.h"
 
 /* Forks on zfs-fuse: neither of the two volumes may block what is done to the other. */

@@ -1,7 +1,7 @@
-#include "storage/image.h"
 #include <gio/gio.h>
 #include <sys/inotify.h>
 #include <unistd.h>
+#include "storage/files/image.h"
 #include "sys/process.h"
 
 /* Looks at an image that a shell line makes at $0. */

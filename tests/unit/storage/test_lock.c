@@ -1,7 +1,7 @@
 #include <string.h>
 #include "../cfs/socket_world.h"
-#include "storage/command.h"
-#include "storage/lock.h"
+#include "storage/config/lock.h"
+#include "storage/node/command.h"
 
 /* The cluster lock of a shared volume group, against a real quorate-cfsd. */
 

@@ -2,16 +2,18 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "storage/config/remembered.h"
 #include "storage/core/image_names.h"
 #include "storage/core/trust.h"
-#include "storage/files.h"
-#include "storage/handle.h"
-#include "storage/open.h"
-#include "storage/open_volume.h"
-#include "storage/outside_links.h"
-#include "storage/plugin.h"
+#include "storage/files/files.h"
+#include "storage/files/handle.h"
+#include "storage/files/open.h"
+#include "storage/files/open_volume.h"
+#include "storage/files/outside_links.h"
+#include "storage/plugins/plugin.h"
 #include "storage/upload.h"
-#include "storage/volume.h"
+#include "storage/volume/volume.h"
+#include "storage/volume_handle.h"
 
 /* The storages "his" (untrusted) and "roots" share TOP/store. TOP/host stands for the host's files.
  */

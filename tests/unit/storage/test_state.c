@@ -1,4 +1,4 @@
-#include "storage/state.h"
+#include "storage/config/state.h"
 
 static const char text[] =
     "{\"nas\":{\"state\":\"lost\",\"since\":1000,\"at\":5000,\"error\":\"connect 10.0.0.9:2049: "

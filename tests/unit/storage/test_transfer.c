@@ -1,7 +1,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "storage/transfer.h"
+#include "storage/volume/transfer.h"
 
 /* Streams between storages, whole, cut and made by somebody who means harm. */
 

@@ -2,9 +2,10 @@
 #include <string.h>
 #include <unistd.h>
 #include "storage/backup.h"
-#include "storage/plugin.h"
-#include "storage/reserve.h"
-#include "storage/volume.h"
+#include "storage/plugins/plugin.h"
+#include "storage/volume/allocate.h"
+#include "storage/volume/reserve.h"
+#include "storage/volume/volume.h"
 
 /* What volume.h promises, on a real folder: the lock is a file, so no cluster is needed. */
 

@@ -1,4 +1,4 @@
-#include "storage/zero.h"
+#include "storage/node/zero.h"
 #include <glib/gstdio.h>
 #include <string.h>
 #include <unistd.h>
