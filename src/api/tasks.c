@@ -416,15 +416,21 @@ cluster_run(ApiCall *call, const void *args, GError **error)
     return q_json_node_array(answer);
 }
 
+/* clang-format off */
 static const ApiColumn cluster_columns[] = {
-    { "upid", API_STRING, .doc = "UPID of the task." },
+    { "endtime",   API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "End time." },
+    { "node",      API_STRING,  .doc = "Node of the task." },
+    { "starttime", API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
+    { "status",    API_STRING,  .optional = true, .doc = "Result; absent while it runs." },
+    { "upid",      API_STRING,  .doc = "UPID of the task." },
     { 0 },
 };
+/* clang-format on */
 
 const ApiMethod api_tasks_cluster = {
     .verb = API_GET,
     .path = "/cluster/tasks",
-    .doc = "Recent tasks of all nodes.",
+    .doc = "Recent tasks of all nodes, newest first.",
     .returns = API_ROWS,
     .columns = cluster_columns,
     .access = "all+",

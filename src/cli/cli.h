@@ -17,7 +17,6 @@ typedef enum {
     CLI_HIDDEN = 1 << 1,       /* not in help and completion */
     CLI_NO_DIGEST = 1 << 3,    /* the file's digest is not shown, in no format */
     CLI_FINDS_NODE = 1 << 4,   /* .prepare sets the method's .on_node parameter unless given */
-    CLI_KEEPS_ORDER = 1 << 5,  /* the table is not sorted by its first column */
 } CliFlags;
 
 typedef struct {

@@ -20,6 +20,18 @@ terminal_width(const CliCall *call)
                                                                            : SERIAL_COLUMNS;
 }
 
+/* A log comes in the order of time, which is rarely its first column. */
+static bool
+is_log(const ApiColumn *column)
+{
+    for (; column != nullptr && column->name != nullptr; column++) {
+        if (!column->optional && q_is_word_of("time starttime begin_s timestamp", column->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 print_table(const CliCall *call, JsonArray *rows, const char *const *columns,
             const ApiColumn *described)
@@ -30,8 +42,7 @@ print_table(const CliCall *call, JsonArray *rows, const char *const *columns,
                        .border = call->border,
                        .human = call->human,
                        .utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0,
-                       .keeps_order =
-                           call->command != NULL && (call->command->flags & CLI_KEEPS_ORDER) != 0,
+                       .keeps_order = is_log(described),
                        .width = terminal_width(call) };
     g_autofree char *text = cli_table_text(&table, rows);
 

@@ -107,7 +107,7 @@ static const CliCommand commands[] = {
     { "startall",    &api_bulk_startall,             CLI_WORDS(NULL),                  CLI_ON_THIS_NODE },
     { "stopall",     &api_bulk_stopall,              CLI_WORDS(NULL),                  CLI_ON_THIS_NODE },
     { "migrateall",  &api_bulk_migrateall,           CLI_WORDS("target"),              CLI_ON_THIS_NODE },
-    { "task list",   &api_tasks_list,                CLI_WORDS(NULL),                  CLI_ON_THIS_NODE | CLI_KEEPS_ORDER,
+    { "task list",   &api_tasks_list,                CLI_WORDS(NULL),                  CLI_ON_THIS_NODE,
       CLI_COLUMNS("upid", "type", "id", "user", "starttime", "endtime", "status"), .doc = "The newest tasks of a node." },
     { "task status", &api_tasks_status,              CLI_WORDS("upid"),                CLI_FINDS_NODE, .prepare = find_task_node },
     { "task log",    &api_tasks_log,                 CLI_WORDS("upid"),                CLI_FINDS_NODE, .prepare = prepare_log, .show = show_log,
