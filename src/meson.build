@@ -6,7 +6,7 @@ folders = [
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core', 'storage/restic/core',
   'ops/shutdown/core', 'ops/update/core', 'ops/keys/core', 'monitor/core',
-  'needs', 'preflight', 'setup', 'sim',
+  'activity/core', 'needs', 'preflight', 'setup', 'sim',
   'sys',
   'lab',
   'history/core', 'history/store',
@@ -18,7 +18,7 @@ folders = [
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
-  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'monitor', 'monitor/verdict', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'activity', 'monitor', 'monitor/verdict', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

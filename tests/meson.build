@@ -20,7 +20,7 @@ unit_folders = [
   'backup/core', 'backup', 'validate',
   'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'monitor', 'stats', 'storage', 'cluster',
   'needs', 'netdev', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
-  'history', 'setup', 'host', 'runner',
+  'history', 'setup', 'host', 'activity', 'runner',
 ]
 foreach folder : unit_folders
   if fs.exists('unit' / folder / 'meson.build')

@@ -1,6 +1,6 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
 api_deps = [ops_dep, network_core_dep, monitor_verdict_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
-api_deps += history_dep
+api_deps += [activity_dep, history_dep]
 api_deps += [firewall_dep, netd_client_dep]
 api_deps += [import_dep, ha_watchdog_dep]
 api = static_library('api',
@@ -10,6 +10,7 @@ api = static_library('api',
   'stream.c', 'stream_network.c', 'tasks.c', 'value.c', 'version.c',
   'access/access.c', 'access/acl.c', 'access/commands.c', 'access/factors.c', 'access/groups.c', 'access/openid.c',
   'access/realms.c', 'access/sync.c', 'access/tokens.c', 'access/users.c',
+  'activity/fetch.c', 'activity/methods.c',
   'backup/common.c', 'backup/config.c', 'backup/info.c', 'backup/jobs.c', 'backup/restore.c', 'backup/vzdump.c',
   'backup/run.c', 'backup/file_restore.c', 'backup/temporary_id.c',
   'cluster/config.c', 'cluster/cpu.c', 'cluster/cpu_baseline.c', 'cluster/disks.c', 'cluster/events.c',

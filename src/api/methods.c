@@ -1,4 +1,5 @@
 #include "api/methods.h"
+#include "api/activity/methods.h"
 #include "api/backup/file_restore.h"
 #include "api/backup/methods.h"
 #include "api/bulk.h"
@@ -89,6 +90,7 @@ static const ApiMethod *const *const tables[] = {
     api_ha_insight_methods,
     api_ha_history_methods,
     api_history_methods,
+    api_activity_methods,
     api_qemu_methods,
     api_qemu_agent_methods,
     api_qemu_appliance_methods,

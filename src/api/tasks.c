@@ -19,6 +19,14 @@ may(ApiCall *call, const Upid *upid, const char *privilege)
     return access_is_own(upid->user, call->user) || api_may(call, path, privilege);
 }
 
+bool
+api_tasks_may_list(ApiCall *call, const char *text)
+{
+    g_autoptr(Upid) upid = api_is_root(call) ? nullptr : upid_parse(text, nullptr);
+
+    return api_is_root(call) || (upid != nullptr && may(call, upid, "Sys.Audit"));
+}
+
 typedef struct {
     char *node;
     char *upid;

@@ -9,3 +9,7 @@ extern const ApiMethod api_tasks_status;
 extern const ApiMethod api_tasks_log;
 extern const ApiMethod api_tasks_cluster;
 extern const ApiMethod *const api_tasks_methods[];
+
+/** api_tasks_may_list: whether the list of its node shows the task @text, a UPID, to the caller,
+ *  unless its VM is hidden */
+[[nodiscard]] bool api_tasks_may_list(ApiCall *call, const char *text);

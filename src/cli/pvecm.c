@@ -1,5 +1,6 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
+#include "api/activity/methods.h"
 #include "api/backup/config.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
@@ -14,6 +15,7 @@
 #include "api/revisions/methods.h"
 #include "cli/node_lines.h"
 #include "cli/preflight.h"
+#include "cli/activity.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
 #include "cli/shutdown.h"
@@ -123,6 +125,8 @@ static const CliCommand commands[] = {
     { "verdict", &api_cluster_verdict, .show = cli_show_verdict, .exit_status = has_faults },
     { "accept-finding", &api_cluster_verdict_accept, CLI_WORDS("findings...") },
     { "reopen-finding", &api_cluster_verdict_reopen, CLI_WORDS("finding") },
+    { "events", &api_activity_events, .show = cli_show_events },
+    { "summary", &api_activity_summary, .show = cli_show_summary },
     { "history", &api_revisions_list, CLI_WORDS("path"), .show = cli_show_history },
     { "diff", &api_revisions_diff, CLI_WORDS("revision", "path"), .show = cli_show_diff },
     { "revert", &api_revisions_revert, CLI_WORDS("revision", "path"), .show = cli_show_revert, .prepare = cli_prepare_revert },

@@ -11,7 +11,7 @@ programs += {
   'fence_quorate_lab': { 'sources': files('fence_quorate_lab.c'), 'dependencies': [lab_dep] },
 }
 if is_variable('stats_dep')
-programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [monitor_dep, stats_dep, replication_dep, backup_dep, ops_dep] } }
+programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [activity_dep, monitor_dep, stats_dep, replication_dep, backup_dep, ops_dep] } }
 endif
 if is_variable('cfs_host_dep')
 programs += { 'quorate-cfsd': { 'sources': files('cfsd.c'), 'dependencies': [cfs_host_dep] } }

@@ -2,6 +2,7 @@
  * replication and backup jobs, watches storages, sends notifications. */
 #include <stdlib.h>
 #include <string.h>
+#include "activity/schedule.h"
 #include "backup/audit.h"
 #include "backup/restic/site.h"
 #include "backup/restic/upkeep.h"
@@ -29,6 +30,7 @@
 
 /* clang-format off */
 static const JobRow *const jobs[] = {
+    &activity_summary_job,
     &backup_audit_job,
     &backup_cleanup_job,
     &backup_schedule_job,

@@ -15,7 +15,6 @@
 enum {
     ACTIVE_MAX = 25,
     UNSTORED_MAX = 200, /* ended tasks in memory, while the disk takes no writes */
-    INDEX_MAX_BYTES = 50000,
     FILE_MAX_BYTES = 4 * 1024 * 1024,
     LOCK_WAIT_MS = 10000,
     PUBLISH_MAX_BYTES = 32 * 1024,
@@ -148,7 +147,7 @@ index_append(const GString *text, GError **error)
     g_autofree char *old = g_build_filename(task_folder(), "index.1", NULL);
     struct stat info;
 
-    if (stat(path, &info) == 0 && info.st_size > INDEX_MAX_BYTES) {
+    if (stat(path, &info) == 0 && info.st_size > TASK_INDEX_MAX_BYTES) {
         forget_oldest();
         rename(path, old);
     }

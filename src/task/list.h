@@ -19,6 +19,8 @@ typedef struct {
 } TaskEntry;
 void task_entry_free(TaskEntry *entry);
 
+constexpr int64_t TASK_INDEX_MAX_BYTES = 50000; /* then `index` replaces `index.1` */
+
 /** task_folder: Q_TASK_DIR, or $QUORATE_TASK_DIR (tests). */
 const char *task_folder(void);
 const char *task_live_folder(void); /* in memory */

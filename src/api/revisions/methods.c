@@ -1,4 +1,5 @@
 #include "api/revisions/revisions_priv.h"
+#include <inttypes.h>
 #include "history/core/secrets.h"
 
 #define PARAMS_FILES                                                                               \
@@ -43,16 +44,11 @@ row_of(const HistoryChange *changes, guint count)
     return row;
 }
 
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
+static JsonArray *
+rows_of(ApiCall *call, const RevisionArgs *args, Selection *selection)
 {
-    const RevisionArgs *args = data;
-    g_autoptr(Selection) selection = selection_read(call, args, error);
     int64_t total = 0;
 
-    if (selection == NULL) {
-        return NULL;
-    }
     g_array_sort(selection->changes, newest_first);
     JsonArray *rows = json_array_new();
     for (guint i = 0, count = 1; i < selection->changes->len; i += count, count = 1, total++) {
@@ -65,8 +61,32 @@ list_run(ApiCall *call, const void *data, GError **error)
             json_array_add_object_element(rows, row_of(first, count));
         }
     }
-    api_set_total(call, total);
-    return q_json_node_array(rows);
+    if (call->method == &api_revisions_list) {
+        api_set_total(call, total);
+    }
+    return rows;
+}
+
+static JsonNode *
+list_run(ApiCall *call, const void *data, GError **error)
+{
+    g_autoptr(Selection) selection = selection_read(call, data, error);
+
+    return selection != NULL ? q_json_node_array(rows_of(call, data, selection)) : NULL;
+}
+
+JsonArray *
+api_revisions_since(ApiCall *call, int64_t since_s, uint32_t vmid, bool *is_cut, GError **error)
+{
+    g_autofree char *since = g_strdup_printf("@%" PRId64, since_s);
+    const RevisionArgs args = { .since = since, .vmid = vmid };
+    g_autoptr(Selection) selection = selection_read(call, &args, error);
+
+    if (selection == nullptr) {
+        return nullptr;
+    }
+    *is_cut = selection->expired->len > 0;
+    return rows_of(call, &args, selection);
 }
 
 static const ApiParam list_params[] = {

@@ -5,8 +5,8 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 
-static bool
-parse_time(const char *text, int64_t *time_s, GError **error)
+bool
+api_parse_time(const char *name, const char *text, int64_t *time_s, GError **error)
 {
     static const char units[] = "smhdw";
     static const int64_t unit_s[] = { 1, 60, 3600, 86400, 604800 };
@@ -29,8 +29,8 @@ parse_time(const char *text, int64_t *time_s, GError **error)
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
     g_autoptr(GDateTime) time = g_date_time_new_from_iso8601(whole, zone);
     if (time == NULL) {
-        return api_blame(error, "since",
-                         "expected @EPOCH, 'YYYY-MM-DD HH:MM:SS' or an age such as 10m");
+        return api_blame(error, name,
+                         "expected @EPOCH, 'YYYY-MM-DD HH:MM:SS' or an age such as 10m, 12h or 7d");
     }
     *time_s = g_date_time_to_unix(time);
     return true;
@@ -123,7 +123,8 @@ selection_read(ApiCall *call, const RevisionArgs *args, GError **error)
 
     selection->changes = g_array_new(FALSE, FALSE, sizeof(HistoryChange));
     selection->expired = g_ptr_array_new();
-    if (path == NULL || (args->since != NULL && !parse_time(args->since, &filter.since_s, error))) {
+    if (path == NULL
+        || (args->since != NULL && !api_parse_time("since", args->since, &filter.since_s, error))) {
         return NULL;
     }
     CfsClient *cfs = api_cfs(call, error);

@@ -1,0 +1,23 @@
+#pragma once
+#include "activity/core/records.h"
+
+/**
+ * activity_outages:
+ *
+ * The outages that reach into the period, oldest first. A member is absent if no record supports
+ * it.
+ *
+ *   kind, node  "node": it was offline; "boot": it has booted, and nothing else is recorded;
+ *               "quorum": it had none; "crash", "pause": of VMs on it
+ *   begin, end
+ *   ongoing     the node is offline now
+ *   partial     which VMs outside HA ran on the node is not recorded
+ *   vms         those that it hit, by ID:
+ *     outcome   "restarted"; "survived": its process was never restarted; "paused"; "offline": it
+ * is still assigned to a node that is; "stopped": it does not run now; "unknown" downtime  seconds;
+ * with "at-most", an earlier start may be missing from the records lost      seconds of writes at
+ * most, which its replica lacked; 0: none
+ *
+ * Returns: (transfer full)
+ */
+JsonArray *activity_outages(const ActivityRecords *records);

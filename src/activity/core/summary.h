@@ -1,0 +1,7 @@
+#pragma once
+#include "activity/core/records.h"
+
+#define ACTIVITY_SUMMARY_TYPE "summary" /* of its notification, and of the task that sends it */
+
+/** activity_summary: (transfer full): the route's columns describe its members */
+JsonObject *activity_summary(const ActivityRecords *records);
