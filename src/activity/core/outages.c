@@ -107,30 +107,25 @@ take_decision(Search *search, JsonObject *event, int64_t time_s)
     }
 }
 
-static void
-list_vms(Outage *outage, JsonObject *fields)
-{
-    g_auto(GStrv) vms = q_split_list(q_json_string(fields, "vms", ""));
-
-    outage->is_partial &= !json_object_has_member(fields, "left");
-    for (char **vm = vms; *vm != nullptr; vm++) {
-        hit(outage, activity_vmid(*vm), 0);
-    }
-}
-
-/* HA has the better times, so its record of the same outage is kept. */
-static void
-take_node_down(Search *search, JsonObject *fields, int64_t time_s)
+/* HA has the better times, so its record of the same outage is kept.
+ * @time_s: when the node was offline. @unknown_s: the begin, if @fields has none */
+static Outage *
+take_node_down(Search *search, JsonObject *fields, int64_t time_s, int64_t unknown_s)
 {
     const char *node = q_json_string(fields, "hostname", "");
-    int64_t left_s = q_json_int(fields, "left", time_s);
+    int64_t left_s = q_json_int(fields, "left", unknown_s);
+    g_auto(GStrv) vms = q_split_list(q_json_string(fields, "vms", ""));
     Outage *outage = find_outage(search, "node", node, time_s);
 
     if (outage == nullptr || (outage->end_s != 0 && outage->end_s < time_s)
         || outage->begin_s < left_s - SAME_OUTAGE_S) {
         outage = add_outage(search, "node", node, left_s);
     }
-    list_vms(outage, fields);
+    outage->is_partial &= !json_object_has_member(fields, "left");
+    for (char **vm = vms; *vm != nullptr; vm++) {
+        hit(outage, activity_vmid(*vm), 0);
+    }
+    return outage;
 }
 
 /* One cause, such as a full storage, hits several VMs. */
@@ -179,27 +174,12 @@ take_notification(Search *search, JsonObject *row)
             end_outage(find_outage(search, is_node ? "node" : "quorum", node, time_s), time_s);
         }
     } else if (is_node) {
-        take_node_down(search, fields, time_s);
+        take_node_down(search, fields, time_s, time_s);
     } else if (is_pause || activity_is(row, "type", "vm-crashed")) {
         take_vm_fault(search, is_pause ? "pause" : "crash", fields, time_s);
     } else if (activity_is(row, "type", "quorum")) {
         add_outage(search, "quorum", node, time_s);
     }
-}
-
-/* Without HA, or without quorum, nothing else may have recorded it. */
-static void
-take_offline(Search *search, JsonObject *fields)
-{
-    const char *node = q_json_string(fields, "hostname", "");
-    Outage *outage = find_outage(search, "node", node, INT64_MAX);
-
-    if (outage == nullptr || outage->end_s != 0) {
-        outage = add_outage(search, "node", node, q_json_int(fields, "left", 0));
-    }
-    list_vms(outage, fields);
-    outage->is_partial = false;
-    outage->is_ongoing = true;
 }
 
 /* If all nodes lose power at once, none is left to record that. */
@@ -242,8 +222,8 @@ take_recovery(JsonObject *vm, JsonObject *service)
     }
 }
 
-/* A start at boot is not a task. So a start is only known to be the first if the VM was not stopped
- * or migrated before it, and all lists were read. */
+/* A start is only known to be the first if the VM was not stopped or migrated before it, and all
+ * lists were read. */
 static JsonObject *
 find_start(const Search *search, uint32_t vmid, int64_t begin_s, bool *is_first)
 {
@@ -407,7 +387,11 @@ activity_outages(const ActivityRecords *records)
     }
     ACTIVITY_FOR_EACH(fields, records->offline)
     {
-        take_offline(&search, fields);
+        /* Without HA, or without quorum, nothing else may have recorded it. */
+        Outage *outage = take_node_down(&search, fields, INT64_MAX, 0);
+
+        outage->is_partial = false;
+        outage->is_ongoing = true;
     }
     index_vms(&search);
     g_ptr_array_sort(outages, by_time);

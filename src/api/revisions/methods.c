@@ -85,7 +85,14 @@ api_revisions_since(ApiCall *call, int64_t since_s, uint32_t vmid, bool *is_cut,
     if (selection == nullptr) {
         return nullptr;
     }
-    *is_cut = selection->expired->len > 0;
+    /* The other files of that list are merely older than the history. */
+    *is_cut = false;
+    for (guint i = 0; i < selection->expired->len; i++) {
+        g_autofree char *key = history_key(selection->expired->pdata[i]);
+        const GPtrArray *versions = g_hash_table_lookup(selection->log->files, key);
+
+        *is_cut |= versions != nullptr && ((const HistoryVersion *)versions->pdata[0])->is_oldest;
+    }
     return rows_of(call, &args, selection);
 }
 
