@@ -70,11 +70,11 @@ main(int argc, char **argv)
     for (size_t i = 0; i < G_N_ELEMENTS(jobs); i++) {
         runner_add(runner, jobs[i], NULL);
     }
-    g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
+    stats_sampler_add_jobs(runner);
     replication_schedule_new(runner); /* as long as the process */
     monitor_observer_start("quorate-schedd", notify_service_new(runner));
     monitor_host_conditions_start("quorate-schedd");
-    guest_facts_publish("quorate-schedd");
+    guest_facts_publish(runner, "quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);
     runner_start(runner);

@@ -1,5 +1,4 @@
 #include "stats/sampler.h"
-#include <gio/gio.h>
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
@@ -11,7 +10,8 @@
 #include "guest/qemu/gate.h"
 #include "ha/core/model/env.h"
 #include "stats/figures.h"
-#include "stats/storages.h"
+#include "storage/core/storage_cfg.h"
+#include "storage/storage.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -21,7 +21,7 @@
 enum {
     SMALL_FILE_BYTES = 1024 * 1024,
     SAMPLES_PER_MINUTE = 6, /* guests that are off are told of once a minute */
-    IN_FLIGHT_MAX = 32,     /* below the client's own limit */
+    FIRST_MS = 1000,        /* others need not wait for the first statistics */
 };
 
 typedef struct {
@@ -33,11 +33,9 @@ typedef struct {
     int64_t read_bytes, written_bytes;
 } Guest;
 
-struct StatsSampler {
-    CfsClient *cfs;
-    GHashTable *unsent; /* status key -> its newest text */
-    guint in_flight;
-    guint source;
+typedef struct {
+    CfsClient *cfs;  /* of the present run */
+    GError *failure; /* likewise */
     char *node;
     StatsCpu cpu;
     double group_usec; /* of the own cgroup, where this node is a container */
@@ -46,50 +44,16 @@ struct StatsSampler {
     GHashTable *guests; /* vmid -> Guest */
     int64_t free_bytes; /* as published */
     guint samples;
-    LinkFlaps *links;
-    int flapping_link; /* -1: none */
-    bool asking;       /* Corosync is being asked */
-    bool probing;      /* storages are being asked */
-    bool in_order;     /* said when it changes */
-};
-
-static void send_unsent(StatsSampler *sampler);
-
-static void
-on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
-{
-    StatsSampler *sampler = data;
-
-    if (ok == NULL && sampler->in_order) {
-        q_warn("cannot publish node statistics: %s", error->message);
-    }
-    sampler->in_order = ok != NULL;
-    sampler->in_flight--;
-    send_unsent(sampler);
-}
-
-static void
-send_unsent(StatsSampler *sampler)
-{
-    GHashTableIter iter;
-    gpointer key, text;
-
-    g_hash_table_iter_init(&iter, sampler->unsent);
-    while (sampler->in_flight < IN_FLIGHT_MAX && g_hash_table_iter_next(&iter, &key, &text)) {
-        JsonObject *arguments = q_json_with_string("key", key);
-
-        json_object_set_string_member(arguments, "text", text);
-        g_hash_table_iter_remove(&iter);
-        sampler->in_flight++;
-        cfs_client_send(sampler->cfs, "status.set", arguments, on_answer, sampler);
-    }
-}
+    LinkFlaps *links;          /* of the job for links */
+    _Atomic int flapping_link; /* -1: none */
+} StatsSampler;
 
 static void
 publish(StatsSampler *sampler, const char *key, const char *text)
 {
-    g_hash_table_insert(sampler->unsent, g_strdup(key), g_strdup(text));
-    send_unsent(sampler);
+    if (sampler->failure == NULL) {
+        cfs_status_set(sampler->cfs, key, text, &sampler->failure);
+    }
 }
 
 /* ------------------------------------------------------------------ guests */
@@ -379,8 +343,9 @@ tell_usage(StatsSampler *sampler, const char *meminfo, int64_t used, const GArra
     json_object_set_int_member(capacity, "arc", arc_bytes(total));
     json_object_set_object_member(capacity, "free", free_memory(sampler, meminfo, vmids));
     json_object_set_string_member(capacity, "level", HA_LEVEL);
-    if (sampler->flapping_link >= 0) {
-        json_object_set_int_member(capacity, "flapping-link", sampler->flapping_link);
+    int flapping_link = sampler->flapping_link;
+    if (flapping_link >= 0) {
+        json_object_set_int_member(capacity, "flapping-link", flapping_link);
     }
     json_object_set_int_member(usage, "time", q_clock_wall_s());
     json_object_set_array_member(usage, "used", pair(sampler->share * get_nprocs(), (double)used));
@@ -398,98 +363,65 @@ tell_usage(StatsSampler *sampler, const char *meminfo, int64_t used, const GArra
 }
 
 static void
-tell_guests(StatsSampler *sampler, CfsClient *reader, const GArray *vmids)
+tell_guests(StatsSampler *sampler, const GArray *vmids)
 {
     g_autofree char *net = q_file_read_or_empty("/proc/net/dev");
     bool all = sampler->samples % SAMPLES_PER_MINUTE == 1;
 
-    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+    for (guint i = 0; vmids != NULL && sampler->failure == NULL && i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         const Guest *guest = g_hash_table_lookup(sampler->guests, GUINT_TO_POINTER(vmid));
         g_autoptr(GuestFile) file =
-            guest != NULL || all ? guest_file_read(reader, sampler->node, vmid, NULL) : NULL;
+            guest != NULL || all ? guest_file_read(sampler->cfs, sampler->node, vmid, NULL) : NULL;
         if (file != NULL) {
             tell_guest_line(sampler, vmid, guest, file, net);
         }
     }
 }
 
-/* ------------------------------------------------------------------ storages */
+/* ------------------------------------------------------------------ the jobs */
 
-typedef struct {
-    char *node;
-    GPtrArray *lines;
-} Probe;
-
-static void
-probe_free(gpointer data)
+static bool
+sample_storage(CfsClient *cfs, Storage *storage, const char *id, GError **error)
 {
-    Probe *probe = data;
+    StorageStatus status = { 0 };
 
-    g_free(probe->node);
-    g_ptr_array_unref(probe->lines);
-    g_free(probe);
+    storage_status(storage, &status);
+    g_autofree char *key = g_strdup_printf("rrd/pve-storage-9.0/%s/%s", cfs_client_node(cfs), id);
+    g_autofree char *line =
+        g_strdup_printf("%" G_GINT64_FORMAT ":%" G_GUINT64_FORMAT ":%" G_GUINT64_FORMAT,
+                        q_clock_wall_s(), status.total_bytes, status.used_bytes);
+    bool ok = !status.active || cfs_status_set(cfs, key, line, error);
+    storage_status_clear(&status);
+    return ok;
 }
 
-static void
-on_storage(const char *id, guint64 total_bytes, guint64 used_bytes, gpointer data)
+static bool
+sample_storages(JobRun *run, GError **error)
 {
-    Probe *probe = data;
+    g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
+    g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
 
-    g_ptr_array_add(probe->lines, g_strdup_printf("rrd/pve-storage-9.0/%s/%s", probe->node, id));
-    g_ptr_array_add(probe->lines,
-                    g_strdup_printf("%" G_GINT64_FORMAT ":%" G_GUINT64_FORMAT ":%" G_GUINT64_FORMAT,
-                                    q_clock_wall_s(), total_bytes, used_bytes));
-}
+    for (guint i = 0; ids != NULL && i < ids->len; i++) {
+        const QSection *section = storage_set_section(set, ids->pdata[i], NULL);
+        Storage *storage = section != NULL && !storage_section_is_disabled(section)
+                                   && storage_section_is_on(section, cfs_client_node(run->cfs))
+                               ? storage_get(set, ids->pdata[i], NULL)
+                               : NULL;
 
-static void
-probe_storages(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
-{
-    stats_storages_probe("quorate-schedd", ((Probe *)data)->node, on_storage, data);
-    g_task_return_boolean(task, TRUE);
-}
-
-static void
-on_probed(GObject *source, GAsyncResult *result, gpointer data)
-{
-    StatsSampler *sampler = data;
-    GPtrArray *lines = ((Probe *)g_task_get_task_data(G_TASK(result)))->lines;
-
-    for (guint i = 0; i < lines->len; i += 2) {
-        publish(sampler, lines->pdata[i], lines->pdata[i + 1]);
+        if (storage != NULL && !sample_storage(run->cfs, storage, ids->pdata[i], error)) {
+            return false;
+        }
     }
-    sampler->probing = false;
+    return set != NULL;
 }
 
-/* In a thread: one that hangs must not keep the node's own figures from the cluster. */
-static void
-tell_storages(StatsSampler *sampler)
+/* The library waits for a stopped Corosync. */
+static bool
+sample_links(JobRun *run, GError **error)
 {
-    if (sampler->probing) {
-        return;
-    }
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_probed, sampler);
-    Probe *probe = g_new0(Probe, 1);
-    probe->node = g_strdup(sampler->node);
-    probe->lines = g_ptr_array_new_with_free_func(g_free);
-    sampler->probing = true;
-    g_task_set_task_data(task, probe, probe_free);
-    g_task_run_in_thread(task, probe_storages);
-}
-
-/* ------------------------------------------------------------------ links */
-
-static void
-read_links(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
-{
-    g_task_return_pointer(task, link_peers_read(), (GDestroyNotify)g_array_unref);
-}
-
-static void
-on_links(GObject *source, GAsyncResult *result, gpointer data)
-{
-    StatsSampler *sampler = data;
-    g_autoptr(GArray) peers = g_task_propagate_pointer(G_TASK(result), NULL);
+    StatsSampler *sampler = run->data;
+    g_autoptr(GArray) peers = link_peers_read();
     int link = link_flaps_note(sampler->links, g_array_ref(peers), q_clock_boot_ms());
     g_autofree char *report = link_report_text(sampler->node, peers, link, q_clock_wall_s());
 
@@ -501,86 +433,52 @@ on_links(GObject *source, GAsyncResult *result, gpointer data)
         q_notice("link %d of this node is stable again", sampler->flapping_link);
     }
     sampler->flapping_link = link;
-    sampler->asking = false;
-    if (sampler->samples > 0) { /* before, there may be no connection yet */
-        publish(sampler, LINK_REPORT_KEY, report);
-    }
+    return run->cfs == NULL || cfs_status_set(run->cfs, LINK_REPORT_KEY, report, error);
 }
 
-/* In a thread: the library waits for a stopped Corosync. */
-static void
-sample_links(StatsSampler *sampler)
+static bool
+sample_node(JobRun *run, GError **error)
 {
-    if (!sampler->asking) {
-        g_autoptr(GTask) task = g_task_new(NULL, NULL, on_links, sampler);
-        sampler->asking = true;
-        g_task_run_in_thread(task, read_links);
-    }
-}
-
-/* ------------------------------------------------------------------ each time */
-
-static gboolean
-on_time(gpointer data)
-{
-    StatsSampler *sampler = data;
+    StatsSampler *sampler = run->data;
     int64_t now_ms = q_clock_boot_ms();
     bool first = sampler->taken_ms == 0;
     bool container = sample_processors(sampler, now_ms);
 
     sample_guests(sampler, now_ms);
-    sample_links(sampler);
-    if (first) {
-        return G_SOURCE_CONTINUE; /* what was used since boot is no use */
+    if (first || run->cfs == NULL) { /* what was used since boot is no use */
+        run->again_ms = first ? FIRST_MS : 0;
+        return true;
     }
-    g_autoptr(CfsClient) reader = cfs_client_connect("quorate-schedd", NULL);
-    g_autoptr(GArray) vmids = reader != NULL ? guest_list(reader, sampler->node, NULL) : NULL;
+    g_autoptr(GArray) vmids = guest_list(run->cfs, sampler->node, NULL);
     g_autofree char *meminfo = q_file_read_or_empty("/proc/meminfo");
     int64_t used = used_memory(sampler, meminfo, container);
+    sampler->cfs = run->cfs;
     tell_usage(sampler, meminfo, used, vmids);
     tell_node_line(sampler, meminfo, used);
     sampler->samples++;
-    tell_guests(sampler, reader, vmids);
-    tell_storages(sampler);
-    return G_SOURCE_CONTINUE;
+    tell_guests(sampler, vmids);
+    return sampler->failure == NULL || q_propagate_error(error, &sampler->failure);
 }
 
-static gboolean
-on_early(gpointer data)
-{
-    on_time(data);
-    return G_SOURCE_REMOVE;
-}
+/* clang-format off */
+static const JobRow jobs[] = {
+    { "node-stats",    "publish node statistics",        sample_node,     JOB_NEEDS_NOTHING, STATS_SAMPLE_S * 1000L, 2 * 60 * 1000 },
+    { "link-stats",    "publish the state of the links", sample_links,    JOB_NEEDS_NOTHING, STATS_SAMPLE_S * 1000L, 2 * 60 * 1000 },
+    { "storage-stats", "publish storage statistics",     sample_storages, JOB_NEEDS_CFSD,    STATS_SAMPLE_S * 1000L, 10 * 60 * 1000 },
+};
+/* clang-format on */
 
-StatsSampler *
-stats_sampler_new(const char *program)
+void
+stats_sampler_add_jobs(Runner *runner)
 {
     StatsSampler *sampler = g_new0(StatsSampler, 1);
 
     sampler->node = q_node_name();
-    sampler->in_order = true;
     sampler->links = link_flaps_new();
     sampler->flapping_link = -1;
     sampler->guests = g_hash_table_new_full(NULL, NULL, NULL, g_free);
-    sampler->unsent = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    sampler->cfs = cfs_client_new_async(program, NULL, NULL, sampler);
-    on_time(sampler);
-    g_timeout_add(1000, on_early, sampler); /* others need not wait for the first figures */
-    sampler->source = g_timeout_add_seconds(STATS_SAMPLE_S, on_time, sampler);
-    return sampler;
-}
-
-void
-stats_sampler_free(StatsSampler *sampler)
-{
-    if (sampler == NULL) {
-        return;
+    for (size_t i = 0; i < G_N_ELEMENTS(jobs); i++) {
+        runner_wake(runner_add(runner, &jobs[i], sampler),
+                    jobs[i].run == sample_node ? 0 : FIRST_MS);
     }
-    g_source_remove(sampler->source);
-    cfs_client_free(sampler->cfs);
-    g_hash_table_unref(sampler->unsent);
-    g_hash_table_unref(sampler->guests);
-    link_flaps_free(sampler->links);
-    g_free(sampler->node);
-    g_free(sampler);
 }

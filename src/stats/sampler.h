@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client/client.h"
+#include "runner/runner.h"
 
 /*
  * Takes a sample of this node and of the guests that run on it, every STATS_SAMPLE_S, and puts it
@@ -8,8 +8,4 @@
  */
 enum { STATS_SAMPLE_S = 10 };
 
-typedef struct StatsSampler StatsSampler;
-
-StatsSampler *stats_sampler_new(const char *program);
-void stats_sampler_free(StatsSampler *sampler);
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(StatsSampler, stats_sampler_free)
+void stats_sampler_add_jobs(Runner *runner);

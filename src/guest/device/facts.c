@@ -1,5 +1,4 @@
 #include "guest/device/facts.h"
-#include <gio/gio.h>
 #include <string.h>
 #include "cfs/client/constants.h"
 #include "cfs/client/datacenter.h"
@@ -12,7 +11,7 @@
 #include "sys/log.h"
 
 /*
- * Two workers in threads. The scanner follows the VMs' configurations and looks up what cannot
+ * Two jobs. The scanner follows the VMs' configurations and looks up what cannot
  * hang. The other one looks up paths that may be on a dead server, and so delays nothing else.
  */
 
@@ -30,23 +29,19 @@ typedef struct {
     char **resources;
 } ConfigFile;
 
-/* The outcome of one pass of a worker. */
+/* The outcome of one pass of a job. */
 typedef struct {
     GHashTable *missing; /* resource -> why */
     uint64_t seen;       /* the newest file version that it covers */
     GuestFacts hardware; /* of the scanner */
-    GHashTable *paths;   /* of the scanner: the resources that are left to the other worker */
+    GHashTable *paths;   /* of the scanner: the resources that are left to the other job */
 } Pass;
 
 typedef struct {
-    const char *program;
-    CfsClient *cfs;
+    RunnerJob *scanner, *path_checker;
+    GAsyncQueue *changed; /* paths of configuration files; "": all of them */
 
-    /* Of the main loop. */
-    GHashTable *changed; /* paths of configuration files */
-    bool rescan;         /* all of them */
-    bool scanning, looking_up, scan_again, look_up_again;
-    guint debounce_source;
+    GMutex lock;               /* guards this group */
     Pass *scanned, *looked_up; /* the last of each; NULL: none yet */
     char *published;
     uint64_t published_seen;
@@ -59,16 +54,10 @@ typedef struct {
     int64_t hardware_due_ms;
     unsigned hardware_reads;
 
-    /* Of the other worker. */
+    /* Of the other job. */
     GHashTable *found; /* resources of disks that exist */
     int64_t found_until_ms, backing_until_ms;
 } Publisher;
-
-typedef struct {
-    Publisher *publisher;
-    GHashTable *names; /* of changed files, or of resources; NULL: all files */
-    uint64_t seen;
-} Job;
 
 static GHashTable *
 string_set_new(void)
@@ -98,17 +87,6 @@ pass_free(gpointer data)
         }
         g_free(pass);
     }
-}
-
-static void
-job_free(gpointer data)
-{
-    Job *job = data;
-
-    if (job->names != NULL) {
-        g_hash_table_unref(job->names);
-    }
-    g_free(job);
 }
 
 static void
@@ -197,13 +175,17 @@ read_all_configs(Publisher *publisher, CfsClient *cfs)
 }
 
 static bool
-read_configs(Publisher *publisher, CfsClient *cfs, GHashTable *changed)
+read_configs(Publisher *publisher, CfsClient *cfs)
 {
+    g_autoptr(GHashTable) changed = string_set_new();
     GHashTableIter iter;
     gpointer path;
     bool complete = true;
 
-    if (changed == NULL) {
+    while ((path = g_async_queue_try_pop(publisher->changed)) != NULL) {
+        g_hash_table_insert(changed, path, NULL);
+    }
+    if (g_hash_table_contains(changed, "")) {
         return read_all_configs(publisher, cfs);
     }
     g_hash_table_iter_init(&iter, changed);
@@ -296,17 +278,6 @@ scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
     return pass;
 }
 
-static void
-scan_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
-{
-    const Job *job = data;
-    g_autoptr(CfsClient) cfs = cfs_client_connect(job->publisher->program, NULL);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
-    bool complete = set != NULL && read_configs(job->publisher, cfs, job->names);
-
-    g_task_return_pointer(task, complete ? scan(job->publisher, cfs, set) : NULL, pass_free);
-}
-
 /* ------------------------------------------------------------------ paths */
 
 static gboolean
@@ -316,15 +287,17 @@ has_prefix(gpointer resource, gpointer value, gpointer prefix)
 }
 
 static Pass *
-look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
+look_up_paths(Publisher *publisher, CfsClient *cfs, StorageSet *set)
 {
-    Publisher *publisher = job->publisher;
     g_autoptr(SdnLookup) sdn = sdn_lookup_new(cfs);
     Pass *pass = g_new0(Pass, 1);
     GHashTableIter iter;
     gpointer resource;
 
-    *pass = (Pass){ .missing = string_set_new(), .seen = job->seen };
+    g_mutex_lock(&publisher->lock);
+    g_autoptr(GHashTable) names = g_hash_table_ref(publisher->scanned->paths);
+    *pass = (Pass){ .missing = string_set_new(), .seen = publisher->scanned->seen };
+    g_mutex_unlock(&publisher->lock);
     if (q_clock_mono_ms() >= publisher->found_until_ms) {
         g_hash_table_foreach_remove(publisher->found, has_prefix, (char *)"volume ");
         publisher->found_until_ms = q_clock_mono_ms() + VOLUME_MS;
@@ -332,9 +305,9 @@ look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
     if (q_clock_mono_ms() >= publisher->backing_until_ms) {
         g_hash_table_foreach_remove(publisher->found, has_prefix, (char *)"backing ");
         publisher->backing_until_ms =
-            q_clock_mono_ms() + MAX(VOLUME_MS, (int64_t)g_hash_table_size(job->names) * BACKING_MS);
+            q_clock_mono_ms() + MAX(VOLUME_MS, (int64_t)g_hash_table_size(names) * BACKING_MS);
     }
-    g_hash_table_iter_init(&iter, job->names);
+    g_hash_table_iter_init(&iter, names);
     while (g_hash_table_iter_next(&iter, &resource, NULL)) {
         if (!g_hash_table_contains(publisher->found, resource)
             && look_up(cfs, set, sdn, resource, pass)
@@ -345,37 +318,7 @@ look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
     return pass;
 }
 
-static void
-look_up_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
-{
-    const Job *job = data;
-    g_autoptr(CfsClient) cfs = cfs_client_connect(job->publisher->program, NULL);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
-
-    g_task_return_pointer(task, set != NULL ? look_up_paths(job, cfs, set) : NULL, pass_free);
-}
-
-/* ------------------------------------------------------------------ the main loop */
-
-static void
-on_published(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
-{
-    Publisher *publisher = data;
-
-    if (ok == NULL) {
-        g_clear_pointer(&publisher->published, g_free); /* the next pass retries */
-    }
-}
-
-static void
-send_key(Publisher *publisher, const char *key, const char *text)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, "key", key);
-    json_object_set_string_member(arguments, "text", text);
-    cfs_client_send(publisher->cfs, "status.set", arguments, on_published, publisher);
-}
+/* ------------------------------------------------------------------ the jobs */
 
 static void
 add_entry(gpointer resource, gpointer why, gpointer table)
@@ -383,9 +326,15 @@ add_entry(gpointer resource, gpointer why, gpointer table)
     g_hash_table_insert(table, resource, why);
 }
 
-static void
-publish(Publisher *publisher)
+/* @pass: (transfer full): replaces @last */
+static bool
+publish(JobRun *run, Pass **last, Pass *pass, GError **error)
 {
+    Publisher *publisher = run->data;
+    G_GNUC_UNUSED g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&publisher->lock);
+
+    pass_free(*last);
+    *last = pass;
     g_autoptr(GHashTable) missing = g_hash_table_new(g_str_hash, g_str_equal);
     GuestFacts facts = publisher->scanned->hardware;
     uint64_t seen = publisher->looked_up != NULL ? publisher->looked_up->seen : 0;
@@ -403,162 +352,111 @@ publish(Publisher *publisher)
                omitted);
     }
     publisher->omitted = omitted;
-    if (g_strcmp0(text, publisher->published) == 0 && seen == publisher->published_seen) {
-        return;
+    if (g_strcmp0(text, publisher->published) == 0 && seen == publisher->published_seen
+        && !run->is_resumed) { /* status keys do not outlive quorate-cfsd */
+        return true;
     }
-    if (g_strcmp0(text, publisher->published) != 0) {
-        send_key(publisher, GUEST_FACTS_KEY, text);
-        g_free(publisher->published);
-        publisher->published = g_steal_pointer(&text);
-    }
+    g_autofree char *before = g_steal_pointer(&publisher->published);
     g_autofree char *number = g_strdup_printf("%" G_GUINT64_FORMAT, seen);
-    send_key(publisher, GUEST_FACTS_SEEN_KEY, number);
+    if (((run->is_resumed || g_strcmp0(text, before) != 0)
+         && !cfs_status_set(run->cfs, GUEST_FACTS_KEY, text, error))
+        || !cfs_status_set(run->cfs, GUEST_FACTS_SEEN_KEY, number, error)) {
+        return false;
+    }
+    publisher->published = g_steal_pointer(&text);
     publisher->published_seen = seen;
+    return true;
 }
 
-/* @names: (transfer full) (nullable) */
-static void
-start_worker(Publisher *publisher, GHashTable *names, GTaskThreadFunc work,
-             GAsyncReadyCallback done)
+static bool
+run_scanner(JobRun *run, GError **error)
 {
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, done, publisher);
-    Job *job = g_new0(Job, 1);
+    Publisher *publisher = run->data;
+    g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
 
-    *job = (Job){ publisher, names, publisher->scanned != NULL ? publisher->scanned->seen : 0 };
-    g_task_set_task_data(task, job, job_free);
-    g_task_run_in_thread(task, work);
-}
-
-static void start_look_up(Publisher *publisher);
-static void start_scan(Publisher *publisher);
-
-static void
-on_looked_up(GObject *source, GAsyncResult *result, gpointer data)
-{
-    Publisher *publisher = data;
-    Pass *pass = g_task_propagate_pointer(G_TASK(result), NULL);
-
-    publisher->looking_up = false;
-    if (pass != NULL) {
-        pass_free(publisher->looked_up);
-        publisher->looked_up = pass;
-        publish(publisher);
+    if (set == NULL || !read_configs(publisher, run->cfs)) {
+        g_async_queue_push(publisher->changed, g_strdup(""));
+        return false;
     }
-    if (publisher->look_up_again) {
-        start_look_up(publisher);
-    }
+    bool ok = publish(run, &publisher->scanned, scan(publisher, run->cfs, set), error);
+    runner_wake(publisher->path_checker, 0);
+    return ok;
 }
 
-static void
-start_look_up(Publisher *publisher)
+static bool
+run_path_checker(JobRun *run, GError **error)
 {
-    publisher->look_up_again = publisher->looking_up;
-    if (!publisher->looking_up) {
-        publisher->looking_up = true;
-        start_worker(publisher, g_hash_table_ref(publisher->scanned->paths), look_up_in_thread,
-                     on_looked_up);
-    }
+    Publisher *publisher = run->data;
+
+    g_mutex_lock(&publisher->lock);
+    bool is_scanned = publisher->scanned != NULL;
+    g_mutex_unlock(&publisher->lock);
+    g_autoptr(StorageSet) set = is_scanned ? storage_set_read(run->cfs, NULL) : NULL;
+    return set == NULL /* the scanner logs and retries that */
+           || publish(run, &publisher->looked_up, look_up_paths(publisher, run->cfs, set), error);
 }
 
-static void
-on_scanned(GObject *source, GAsyncResult *result, gpointer data)
-{
-    Publisher *publisher = data;
-    Pass *pass = g_task_propagate_pointer(G_TASK(result), NULL);
-
-    publisher->scanning = false;
-    if (pass == NULL) {
-        publisher->rescan = true;
-        return;
-    }
-    pass_free(publisher->scanned);
-    publisher->scanned = pass;
-    publish(publisher);
-    start_look_up(publisher);
-    if (publisher->scan_again) {
-        start_scan(publisher);
-    }
-}
-
-static void
-start_scan(Publisher *publisher)
-{
-    publisher->scan_again = publisher->scanning;
-    if (publisher->scanning) {
-        return;
-    }
-    g_autoptr(GHashTable) changed = publisher->changed;
-    publisher->changed = string_set_new();
-    publisher->scanning = true;
-    start_worker(publisher, publisher->rescan ? NULL : g_steal_pointer(&changed), scan_in_thread,
-                 on_scanned);
-    publisher->rescan = false;
-}
-
-static gboolean
-on_tick(gpointer publisher)
-{
-    start_scan(publisher);
-    return G_SOURCE_CONTINUE;
-}
-
-static gboolean
-on_debounced(gpointer data)
-{
-    Publisher *publisher = data;
-
-    publisher->debounce_source = 0;
-    start_scan(publisher);
-    return G_SOURCE_REMOVE;
-}
+static const JobRow scanner_job = {
+    .name = "node-facts",
+    .action = "publish this node's resources",
+    .run = run_scanner,
+    .interval_ms = TICK_S * 1000L,
+    .deadline_ms = 5 * 60 * 1000,
+    .watches_quorum = true,
+};
+/* The scanner wakes it. Its interval only keeps its thread and connection. */
+static const JobRow path_job = {
+    .name = "node-paths",
+    .action = "publish this node's files and disks",
+    .run = run_path_checker,
+    .interval_ms = VOLUME_MS,
+    .deadline_ms = 30 * 60 * 1000,
+};
 
 static void
 on_change(CfsClient *client, JsonObject *message, gpointer data)
 {
     Publisher *publisher = data;
     JsonArray *paths = message != NULL ? q_json_array(message, "paths") : NULL;
-    bool has_new_vnets = false;
 
-    publisher->rescan |= message == NULL || q_json_bool(message, "reread", false);
+    if (message == NULL || q_json_bool(message, "reread", false)) {
+        g_async_queue_push(publisher->changed, g_strdup(""));
+        runner_wake(publisher->scanner, DEBOUNCE_MS);
+    }
     for (guint i = 0; paths != NULL && i < json_array_get_length(paths); i++) {
         JsonArray *pair = json_array_get_array_element(paths, i);
         const char *path = pair != NULL && json_array_get_length(pair) > 0
                                ? json_array_get_string_element(pair, 0)
                                : "";
 
-        has_new_vnets = has_new_vnets || strcmp(path, SDN_RUNNING_PATH) == 0;
         if (is_config_path(path)) {
-            g_hash_table_insert(publisher->changed, g_strdup(path), NULL);
+            g_async_queue_push(publisher->changed, g_strdup(path));
         }
-    }
-    if ((publisher->rescan || has_new_vnets || g_hash_table_size(publisher->changed) > 0)
-        && publisher->debounce_source == 0) {
-        publisher->debounce_source = g_timeout_add(DEBOUNCE_MS, on_debounced, publisher);
+        if (is_config_path(path) || strcmp(path, SDN_RUNNING_PATH) == 0) {
+            runner_wake(publisher->scanner, DEBOUNCE_MS);
+        }
     }
 }
 
-/* Status keys do not outlive quorate-cfsd. */
 static void
 on_connected(CfsClient *client, gpointer data)
 {
-    Publisher *publisher = data;
-
-    g_clear_pointer(&publisher->published, g_free);
-    on_change(client, NULL, publisher);
+    on_change(client, NULL, data);
 }
 
 void
-guest_facts_publish(const char *program)
+guest_facts_publish(Runner *runner, const char *program)
 {
     static const char *const prefixes[] = { "nodes", SDN_RUNNING_PATH, NULL };
     Publisher *publisher = g_new0(Publisher, 1);
 
-    publisher->program = program;
-    publisher->rescan = true;
-    publisher->changed = string_set_new();
+    g_mutex_init(&publisher->lock);
+    publisher->changed = g_async_queue_new();
+    g_async_queue_push(publisher->changed, g_strdup(""));
     publisher->found = string_set_new();
     publisher->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, config_file_free);
-    publisher->cfs = cfs_client_new_async(program, on_connected, NULL, publisher);
-    cfs_client_watch(publisher->cfs, prefixes, NULL, on_change, publisher);
-    g_timeout_add_seconds(TICK_S, on_tick, publisher);
+    publisher->scanner = runner_add(runner, &scanner_job, publisher);
+    publisher->path_checker = runner_add(runner, &path_job, publisher);
+    cfs_client_watch(cfs_client_new_async(program, on_connected, NULL, publisher), prefixes, NULL,
+                     on_change, publisher);
 }
