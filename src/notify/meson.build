@@ -1,6 +1,6 @@
-notify_deps = [sys_dep, cfs_dep, runner_dep, access_core_dep, notify_core_dep]
+notify_deps = [sys_dep, cfs_dep, runner_dep, access_core_dep, notify_core_dep, shutdown_core_dep, update_core_dep]
 notify = static_library('notify',
-  'delivery.c', 'dispatch.c', 'election.c', 'notify.c', 'outage.c', 'queue.c', 'send.c', 'service.c', 'store.c',
+  'delivery.c', 'dispatch.c', 'election.c', 'notify.c', 'outage.c', 'planned_work.c', 'queue.c', 'send.c', 'service.c', 'store.c',
   dependencies: notify_deps)
 notify_dep = declare_dependency(link_with: notify, dependencies: notify_deps)
 

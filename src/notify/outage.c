@@ -5,6 +5,7 @@
 #include "notify/dispatch.h"
 #include "notify/election.h"
 #include "notify/notify.h"
+#include "notify/planned_work.h"
 #include "notify/queue.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -178,6 +179,15 @@ send_due(NotifyOutage *outage, CfsClient *cfs, GError **error)
     return true;
 }
 
+/* Other planned work does not explain it: the loss of quorum suspends the HA VMs. */
+static bool
+is_planned(CfsClient *cfs)
+{
+    g_autoptr(GHashTable) work = planned_work_read(cfs);
+
+    return planned_work_on(work, cfs_client_node(cfs)) == PLANNED_CLUSTER_SHUTDOWN;
+}
+
 bool
 notify_outage_tick(NotifyOutage *outage, CfsClient *cfs, JsonObject *quorum, JsonObject *members,
                    GError **error)
@@ -198,7 +208,7 @@ notify_outage_tick(NotifyOutage *outage, CfsClient *cfs, JsonObject *quorum, Jso
     }
     outage->since_ms = outage->since_ms != 0 ? outage->since_ms : q_clock_mono_ms();
     if (q_clock_mono_ms() - outage->since_ms < NO_QUORUM_MS
-        || (!reported && notify_member_rank(members) > 0)) {
+        || (!reported && (notify_member_rank(members) > 0 || is_planned(cfs)))) {
         return true;
     }
     return (reported || report_begin(outage, cfs_client_node(cfs), quorum, members, error))

@@ -11,6 +11,7 @@
 #include "cfs/daemon/presence_keeper.h"
 #include "cfs/daemon/propagate.h"
 #include "cfs/daemon/version_keeper.h"
+#include "notify/core/planned_work.h"
 #include "sys/file.h"
 #include "sys/clock.h"
 #include "sys/version.h"
@@ -217,6 +218,16 @@ wait_until_writable(CfsDaemon *daemon)
     }
 }
 
+static gboolean
+on_started(gpointer data)
+{
+    CfsDaemon *daemon = data;
+
+    daemon->starting_source = 0;
+    cfs_status_set_own(daemon->status, PLANNED_START_KEY, "0", NULL);
+    return G_SOURCE_REMOVE;
+}
+
 CfsDaemon *
 cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
 {
@@ -241,6 +252,8 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     cfs_status_set_own(daemon->status, NODE_CONDITIONS_KEY, "[]", NULL);
     g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
+    cfs_status_set_own(daemon->status, PLANNED_START_KEY, "1", NULL);
+    daemon->starting_source = g_timeout_add_seconds(PLANNED_START_S, on_started, daemon);
     daemon->relay = cfs_relay_new(daemon->host, daemon->status);
     daemon->history =
         cfs_history_new(daemon->host, daemon->virtual, daemon->corosync, setup->host.folder);
@@ -292,6 +305,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     }
     /* First: it runs the main loop while it waits, and callbacks use the other parts. */
     g_clear_pointer(&daemon->propagate, cfs_propagate_free);
+    g_clear_handle_id(&daemon->starting_source, g_source_remove);
     g_clear_pointer(&daemon->key_keeper, cfs_key_keeper_free);
     g_clear_pointer(&daemon->counter, cfs_change_counter_free);
     g_clear_pointer(&daemon->presence, cfs_presence_keeper_free);

@@ -32,7 +32,8 @@ typedef struct {
     bool corosync;                      /* it may be looked for */
     bool clustered;
     bool quorate;
-    bool relays; /* cfs_daemon_relays(), as the watches last heard it */
+    bool relays;           /* cfs_daemon_relays(), as the watches last heard it */
+    guint starting_source; /* 0: its first moments are over */
 } CfsDaemon;
 
 typedef struct {

@@ -5,7 +5,6 @@
 
 /* Reads and commits what the nodes share about a cluster shutdown (core/state.h). */
 
-#define SHUTDOWN_RECORD_PATH "priv/cluster-shutdown.json"
 /* A node that takes part sets this status key, to shutdown_last_off_s(). */
 #define SHUTDOWN_SERVICE_KEY "cluster-shutdown-service"
 

@@ -47,9 +47,10 @@ struct ReplicationSchedule {
     char *warned;           /* the last problems logged for the file; of the scheduler thread */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
     GHashTable *requested; /* for replication_status_catch_up(); likewise */
-    int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
-    int64_t save_ms;  /* monotonic: of the last copy_reports_save(); likewise */
-    int64_t sweep_ms; /* monotonic: of the last check for replicas of destroyed VMs; likewise */
+    int64_t house_ms;    /* monotonic: of the last look for what nobody wants any more; likewise */
+    int64_t withheld_ms; /* when withheld failures were last checked */
+    int64_t save_ms;     /* monotonic: of the last copy_reports_save(); likewise */
+    int64_t sweep_ms;    /* monotonic: of the last check for replicas of destroyed VMs; likewise */
     int64_t stages_due_ms; /* monotonic: of the next sweep_stages(); likewise */
     VerifySchedule verify;
 };
@@ -174,6 +175,22 @@ local_jobs(GPtrArray *jobs, const JobSource *turn)
         }
     }
     return ours;
+}
+
+static void
+report_withheld(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *ours, GHashTable *online)
+{
+    constexpr int64_t INTERVAL_MS = 5000;
+
+    if (q_clock_mono_ms() - schedule->withheld_ms < INTERVAL_MS) {
+        return;
+    }
+    schedule->withheld_ms = q_clock_mono_ms();
+    for (guint i = 0; i < ours->len; i++) {
+        const ReplicationJob *job = ours->pdata[i];
+
+        replication_report_withheld(cfs, job, g_hash_table_contains(online, job->target));
+    }
 }
 
 /* (element-type ReplicationJob), borrowed from @jobs */
@@ -426,6 +443,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         } else if (!replication_shutdown_is_flushing()) {
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
+            report_withheld(look->schedule, cfs, ours, online);
             replication_status_catch_up(cfs, ours, look->schedule->requested);
             sync_schedule(cfs, jobs, here, online);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);

@@ -1,9 +1,14 @@
 #include "replication/state/report.h"
 #include "notify/notify.h"
+#include "notify/planned_work.h"
 #include "replication/core/plan.h"
 #include "replication/state/files.h"
 #include "sys/log.h"
 #include "sys/process.h"
+
+/* Further values of ReplicationState.told. A successful run resets both. */
+constexpr int TOLD_WITHHELD = -1; /* planned work has explained all failures so far */
+constexpr int TOLD_RETRIED = -2;  /* that work has ended, so the next failure is reported */
 
 static char *
 time_text(int64_t at_s)
@@ -47,6 +52,38 @@ note_told(ReplicationState *state, gpointer data)
     state->told = state->fail_count;
 }
 
+static void
+note_withheld(ReplicationState *state, gpointer data)
+{
+    state->told = state->told > 0 ? state->fail_count : TOLD_WITHHELD;
+}
+
+static void
+note_retried(ReplicationState *state, gpointer data)
+{
+    if (state->told == TOLD_WITHHELD) {
+        state->told = TOLD_RETRIED;
+        state->last_try_s = 0; /* the job is due */
+    }
+}
+
+static bool
+is_planned(CfsClient *cfs, const ReplicationJob *job)
+{
+    g_autoptr(GHashTable) work = planned_work_read(cfs);
+
+    return planned_work_on(work, job->target) != PLANNED_NONE
+           || planned_work_on(work, cfs_client_node(cfs)) != PLANNED_NONE;
+}
+
+static bool
+submit_failure(const ReplicationJob *job, const ReplicationState *state, GError **error)
+{
+    g_autoptr(NotifyEvent) event = failure_event(job, state);
+
+    return notify_submit(event, error) && replication_change_state(job->id, note_told, NULL, error);
+}
+
 void
 replication_report_failure(const ReplicationJob *job)
 {
@@ -56,12 +93,30 @@ replication_report_failure(const ReplicationJob *job)
     replication_read_state(job->id, &state);
     /* A run that did not get the guest's lock ends, too, and is no new failure. */
     if (state.error == NULL || state.told == state.fail_count
-        || !replication_should_mail(state.fail_count)) {
+        || (state.told >= 0 && !replication_should_mail(state.fail_count))) {
         return;
     }
-    g_autoptr(NotifyEvent) event = failure_event(job, &state);
-    if (!notify_submit(event, &error)
-        || !replication_change_state(job->id, note_told, NULL, &error)) {
+    g_autoptr(CfsClient) cfs = cfs_client_connect("replication", NULL);
+    if (cfs != NULL && is_planned(cfs, job)
+            ? !replication_change_state(job->id, note_withheld, NULL, &error)
+            : !submit_failure(job, &state, &error)) {
+        q_warn("job %s: while reporting failure %d: %s", job->id, state.fail_count, error->message);
+    }
+}
+
+void
+replication_report_withheld(CfsClient *cfs, const ReplicationJob *job, bool is_target_online)
+{
+    g_auto(ReplicationState) state = { 0 };
+    g_autoptr(GError) error = NULL;
+
+    replication_read_state(job->id, &state);
+    if (state.told >= 0 || state.error == NULL || job->disabled
+        || (is_target_online && state.told == TOLD_RETRIED) || is_planned(cfs, job)) {
+        return;
+    }
+    if (is_target_online ? !replication_change_state(job->id, note_retried, NULL, &error)
+                         : !submit_failure(job, &state, &error)) {
         q_warn("job %s: while reporting failure %d: %s", job->id, state.fail_count, error->message);
     }
 }

@@ -7,6 +7,7 @@
  * the member @stored, which is the object as it was read, or NULL.
  */
 
+#define SHUTDOWN_RECORD_PATH "priv/cluster-shutdown.json"
 #define SHUTDOWN_UNSET G_MAXINT64 /* for the integers that are marked "optional" */
 
 /* ------------------------------------------------------------------ VMs */
