@@ -129,11 +129,30 @@ note_losses(Link *link, int64_t losses, int64_t now_ms)
     }
 }
 
+uint32_t
+link_peer_connected(const LinkPeer *peer)
+{
+    uint32_t bits = 0;
+
+    for (int link = 0; link < COROSYNC_LINKS; link++) {
+        bits |= (uint32_t)peer->connected[link] << link;
+    }
+    return bits;
+}
+
 int
 link_flaps_note(LinkFlaps *flaps, GArray *peers, int64_t now_ms)
 {
     int lowest = -1;
 
+    for (guint i = 0; i < peers->len; i++) {
+        LinkPeer *peer = &g_array_index(peers, LinkPeer, i);
+        const LinkPeer *earlier = find_peer(flaps->peers, peer->id);
+        uint32_t connected = link_peer_connected(peer);
+
+        peer->is_connecting = connected != 0 && connected != peer->links
+                              && (earlier == NULL || link_peer_connected(earlier) == 0);
+    }
     for (int link = COROSYNC_LINKS - 1; link >= 0; link--) {
         note_losses(&flaps->links[link], losses_to_all(flaps->peers, peers, link), now_ms);
         lowest = flaps->links[link].flaps ? link : lowest;

@@ -1,16 +1,5 @@
 #include "cluster/link_report.h"
 
-static int64_t
-links_up(const LinkPeer *peer)
-{
-    int64_t bits = 0;
-
-    for (int link = 0; link < COROSYNC_LINKS; link++) {
-        bits |= (int64_t)peer->connected[link] << link;
-    }
-    return bits;
-}
-
 char *
 link_report_text(const char *node, const GArray *peers, int flapping, int64_t now_s)
 {
@@ -20,8 +9,8 @@ link_report_text(const char *node, const GArray *peers, int flapping, int64_t no
     for (guint i = 0; i < peers->len; i++) {
         const LinkPeer *peer = &g_array_index(peers, LinkPeer, i);
         g_autofree char *id = g_strdup_printf("%u", peer->id);
-        if (peer->links != 0) { /* else Corosync has no word on it */
-            json_object_set_int_member(up, id, links_up(peer));
+        if (peer->links != 0 && !peer->is_connecting) { /* else its links are unknown */
+            json_object_set_int_member(up, id, link_peer_connected(peer));
         }
         if (peer->is_passive) {
             json_object_set_boolean_member(state, "passive", TRUE);

@@ -59,10 +59,33 @@ test_cases(void)
     }
 }
 
+/* The links to a node that joins come up one after the other. */
+static void
+test_connecting(void)
+{
+    static const struct {
+        bool connected[2], is_connecting;
+    } samples[] = { { { false, false }, false }, { { true, false }, true },
+                    { { true, false }, false },  { { false, false }, false },
+                    { { true, true }, false },   { { true, false }, false } };
+    g_autoptr(LinkFlaps) flaps = link_flaps_new();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(samples); i++) {
+        g_autoptr(GArray) peers = g_array_new(FALSE, FALSE, sizeof(LinkPeer));
+        LinkPeer peer = { 2, { samples[i].connected[0], samples[i].connected[1] }, .links = 3 };
+
+        g_array_append_val(peers, peer);
+        link_flaps_note(flaps, g_array_ref(peers), (int64_t)i * MINUTE_MS);
+        g_assert_cmpint(g_array_index(peers, LinkPeer, 0).is_connecting, ==,
+                        samples[i].is_connecting);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/link-flaps/cases", test_cases);
+    g_test_add_func("/link-flaps/connecting", test_connecting);
     return g_test_run();
 }
