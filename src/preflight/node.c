@@ -389,6 +389,72 @@ predict_maintenance(const Prediction *prediction, const char *node)
     predict_protection(prediction, before, after, node);
 }
 
+/* @view: of a trial in which the maintenance of @home has ended */
+static void
+predict_no_return(const Prediction *prediction, HaView *view, const char *sid, const char *home)
+{
+    HaRound *round = ha_view_round(view);
+    const HaService *service = ha_status_service(round->status, sid);
+    g_autoptr(GPtrArray) verdicts = ha_view_verdicts(view, service);
+    bool fails_back = round_failback(round, round_config(round, sid));
+    g_autofree char *why = fails_back ? NULL : g_strdup("its failback is off");
+
+    for (guint i = 0; why == NULL && i < verdicts->len; i++) {
+        const HaVerdict *verdict = verdicts->pdata[i];
+
+        if (strcmp(verdict->node, home) == 0)
+            why = round->status->disarm_mode != NULL
+                      ? g_strdup("HA is disarmed")
+                      : g_strdup_printf("%s: %s", home, verdict->text);
+    }
+    consequence_add(prediction->consequences, "vm-stays", ha_sid_vmid(sid), "node", service->node,
+                    "cause", fails_back ? "no-return" : "failback", "reason", why, NULL);
+}
+
+/* As evacuation_return(). A VM that was migrated by hand meanwhile stays. */
+static void
+predict_evacuated_return(const Prediction *prediction, const HaConfig *config, const char *home,
+                         JsonObject *evacuated)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", ha_sid_vmid(config->sid));
+    const char *target = evacuated != NULL ? q_json_string(evacuated, vmid, NULL) : NULL;
+
+    if (target != NULL && g_strcmp0(config->node, target) == 0)
+        consequence_add(prediction->consequences, "vm-migrates", ha_sid_vmid(config->sid), "node",
+                        target, "target", home, NULL);
+}
+
+void
+predict_maintenance_end(const Prediction *prediction, const char *node, JsonObject *evacuated)
+{
+    if (!prediction_check_quorate(prediction) || ha_world_node(prediction->world, node) == NULL)
+        return;
+    g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
+    g_autoptr(HaTrial) after = ha_trial_fork(before);
+    g_autofree char *line = g_strconcat("disable-node-maintenance ", node, NULL);
+    g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
+
+    ha_trial_command(after, line);
+    ha_trial_run(after);
+    g_autoptr(HaView) view = ha_trial_view(after);
+    for (guint i = 0; configs[i] != NULL; i++) {
+        const char *sid = configs[i]->sid;
+        const HaService *old = prediction_service(ha_trial_world(before), sid);
+        const HaService *new = prediction_service(ha_trial_world(after), sid);
+
+        if (old == NULL || new == NULL)
+            predict_evacuated_return(prediction, configs[i], node, evacuated);
+        else if (prediction_runs_on(prediction, sid) == NULL)
+            continue;
+        else if (strcmp(old->node, new->node) != 0)
+            consequence_add(prediction->consequences, "vm-migrates", ha_sid_vmid(sid), "node",
+                            old->node, "target", new->node, NULL);
+        else if (g_strcmp0(old->maintenance_node, node) == 0 && strcmp(new->node, node) != 0)
+            predict_no_return(prediction, view, sid, node);
+    }
+    predict_overcommit(prediction, before, after);
+}
+
 /* Returns: whether the VM leaves the node */
 static bool
 add_planned_vm(const Prediction *prediction, const PredictedEvacuation *evacuation, JsonObject *vm)

@@ -8,6 +8,9 @@ void predict_node_down(const Prediction *prediction, const char *node, bool rebo
 
 void predict_maintenance(const Prediction *prediction, const char *node);
 
+/** predict_maintenance_end: @evacuated: (nullable): evacuation_record() of @node */
+void predict_maintenance_end(const Prediction *prediction, const char *node, JsonObject *evacuated);
+
 typedef struct {
     const char *node;
     JsonArray *vms; /* its evacuation_plan() */

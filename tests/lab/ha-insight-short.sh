@@ -21,6 +21,11 @@ is "$(what_if --fail node9; echo "exit $?")" "*node9*exit [!0]*" "an unknown nod
 target=$(what_if --maintenance node1 --output-format json | jq -r '.moves[0].to')
 on node1 ha-manager crm-command node-maintenance enable node1 && within 120 ha_has_started "$target" 100
 ok "maintenance migrates the VM to the predicted node, $target"
+on node1 ha-manager set vm:100 --failback 0
+soon 60 "*VM 100 will stay on $target: its failback is off*" "the preflight knows that it would not return without failback" \
+    on node1 pvecm preflight end-maintenance node1
+on node1 ha-manager set vm:100 --failback 1
+soon 60 "*VM 100 will migrate from $target to node1*" "and that it does with it" on node1 pvecm preflight end-maintenance node1
 on node1 ha-manager crm-command node-maintenance disable node1 && within 120 ha_has_started node1 100; ok "and back"
 
 soon 120 "*exit 0" "the doctor finds no fault in a healthy cluster" doctor

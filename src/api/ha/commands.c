@@ -185,11 +185,10 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
         || (!enable && !check_not_updating(cfs, args->node, error))) {
         return NULL;
     }
-    if (enable) {
-        api_preflight(call, &(PreflightRequest){ PREFLIGHT_MAINTENANCE, .node = args->node,
-                                                 .all_vms = args->all_vms,
-                                                 .allow_shutdown = args->allow_shutdown });
-    }
+    api_preflight(call,
+                  &(PreflightRequest){ enable ? PREFLIGHT_MAINTENANCE : PREFLIGHT_END_MAINTENANCE,
+                                       .node = args->node, .all_vms = args->all_vms,
+                                       .allow_shutdown = args->allow_shutdown });
     if (enable ? args->all_vms : evacuation_is_recorded(cfs, args->node)) {
         api_give_deferred_cautions(call);
         return api_move_all_vms(call, args->node, enable, args->allow_shutdown, error)

@@ -95,6 +95,7 @@ static const Action actions[] = {
     { "reboot",             PREFLIGHT_REBOOT,             "/nodes/",  "Sys.PowerMgmt",      ID_NODE,     check_node,        "" },
     { "shutdown",           PREFLIGHT_SHUTDOWN,           "/nodes/",  "Sys.PowerMgmt",      ID_NODE,     check_node,        "" },
     { "maintenance",        PREFLIGHT_MAINTENANCE,        "/",        "Sys.Console",        ID_NODE,     check_node,        "all-vms allow-shutdown" },
+    { "end-maintenance",    PREFLIGHT_END_MAINTENANCE,    "/",        "Sys.Console",        ID_NODE,     check_node,        "" },
     { "update",             PREFLIGHT_UPDATE,             "/",        "Sys.Modify,Sys.PowerMgmt,Sys.Console",
                                                                                             ID_OPTIONAL, check_nodes,       "allow-shutdown reboot" },
     { "join",               PREFLIGHT_JOIN,               NULL,       NULL,                 ID_NONE,     NULL,              "" },
@@ -153,8 +154,8 @@ check_arguments(ApiCall *call, const Action *action, const PreflightArgs *args, 
 
 static const ApiParam preflight_params[] = {
     API_PARAM(PreflightArgs, action, API_ENUM,
-              API_VALUES("reboot", "shutdown", "maintenance", "update", "join", "leave",
-                         "remove-storage", "remove-replication", "remove-backup", "rule"),
+              API_VALUES("reboot", "shutdown", "maintenance", "end-maintenance", "update", "join",
+                         "leave", "remove-storage", "remove-replication", "remove-backup", "rule"),
               .doc = "The action. It needs the privileges of that action."),
     API_PARAM(PreflightArgs, id, API_STRING, .optional = true, .min_length = 1,
               .max_length = ID_MAX_LENGTH,

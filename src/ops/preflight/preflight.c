@@ -10,6 +10,7 @@
 #include "ops/ha/node_down.h"
 #include "ops/preflight/files.h"
 #include "ops/update/control.h"
+#include "ops/update/evacuate.h"
 #include "ops/update/plan.h"
 #include "ops/vm/obstacles.h"
 #include "preflight/node.h"
@@ -306,6 +307,12 @@ predict_action(Ops *ops, const PreflightRequest *request, Prediction *prediction
             return run_evacuation(ops, request, prediction, error);
         predict_maintenance(prediction, request->node);
         return true;
+    case PREFLIGHT_END_MAINTENANCE: {
+        g_autoptr(JsonObject) evacuated = evacuation_record(ops->cfs, request->node, error);
+
+        predict_maintenance_end(prediction, request->node, evacuated);
+        return evacuated != NULL;
+    }
     case PREFLIGHT_UPDATE:
         return run_update(ops, request, prediction, error);
     case PREFLIGHT_ADD_NODE:

@@ -8,6 +8,7 @@ typedef enum {
     PREFLIGHT_REBOOT,             /* node */
     PREFLIGHT_SHUTDOWN,           /* node */
     PREFLIGHT_MAINTENANCE,        /* node, all_vms, allow_shutdown */
+    PREFLIGHT_END_MAINTENANCE,    /* node */
     PREFLIGHT_UPDATE,             /* plan or nodes; allow_shutdown, stays_up */
     PREFLIGHT_JOIN,               /* this node joins a cluster */
     PREFLIGHT_ADD_NODE,           /* node, votes: it joins this cluster */

@@ -62,7 +62,6 @@ lock_evacuation(const Ops *ops, GError **error)
 
 /* ------------------------------------------------------------------ the record */
 
-/* A JSON object: VM ID -> the node that the VM was migrated to, or "" if it was shut down. */
 static char *
 record_path(const char *node)
 {
@@ -78,11 +77,11 @@ evacuation_is_recorded(CfsClient *cfs, const char *node)
     return cluster_tree_has(cfs, path, &there, NULL) && there;
 }
 
-static JsonObject *
-record_read(Ops *ops, GError **error)
+JsonObject *
+evacuation_record(CfsClient *cfs, const char *node, GError **error)
 {
-    g_autofree char *path = record_path(ops->node);
-    g_autofree char *text = cfs_read_or_empty(ops->cfs, path, NULL, error);
+    g_autofree char *path = record_path(node);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
     JsonObject *record =
         text != NULL ? q_json_parse_object(*text != '\0' ? text : "{}", -1, error) : NULL;
 
@@ -95,7 +94,7 @@ record_read(Ops *ops, GError **error)
 GArray *
 evacuation_stopped_vms(Ops *ops, GError **error)
 {
-    g_autoptr(JsonObject) record = record_read(ops, error);
+    g_autoptr(JsonObject) record = evacuation_record(ops->cfs, ops->node, error);
     g_autoptr(GList) vmids = record != NULL ? json_object_get_members(record) : NULL;
     GArray *stopped = record != NULL ? g_array_new(FALSE, FALSE, sizeof(uint32_t)) : NULL;
 
@@ -114,7 +113,7 @@ static bool
 record_set(Ops *ops, const char *vmid, const char *target, GError **error)
 {
     g_autofree char *path = record_path(ops->node);
-    g_autoptr(JsonObject) record = record_read(ops, error);
+    g_autoptr(JsonObject) record = evacuation_record(ops->cfs, ops->node, error);
 
     if (record == NULL) {
         return false;
@@ -573,8 +572,9 @@ bool
 evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
 {
     g_autoptr(QFileLock) lock = lock_evacuation(ops, error);
-    g_autoptr(JsonObject) record =
-        lock != NULL && ops_cfs(ops, error) != NULL ? record_read(ops, error) : NULL;
+    g_autoptr(JsonObject) record = lock != NULL && ops_cfs(ops, error) != NULL
+                                       ? evacuation_record(ops->cfs, ops->node, error)
+                                       : NULL;
     g_autoptr(GArray) stopped = record != NULL ? evacuation_stopped_vms(ops, error) : NULL;
     g_autoptr(GError) failure = NULL;
 

@@ -26,6 +26,10 @@ bool evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error);
 /** evacuation_is_recorded: whether evacuation_return() on @node has VMs to migrate or start */
 bool evacuation_is_recorded(CfsClient *cfs, const char *node);
 
+/** evacuation_record: (transfer full): VM ID -> the node that the VM was migrated to, or "" if it
+ *  was shut down */
+JsonObject *evacuation_record(CfsClient *cfs, const char *node, GError **error);
+
 /** evacuation_stopped_vms: (transfer full): IDs (uint32_t) of the VMs that evacuation_return()
  *  would start */
 GArray *evacuation_stopped_vms(Ops *ops, GError **error);

@@ -317,6 +317,45 @@ test_maintenance(void)
               "VM 103 will migrate from node1 to node2\n");
 }
 
+/* All VMs have left node1 for node2. VM 103 is outside HA, and VM 104 was migrated by hand since.
+ */
+static void
+test_maintenance_end(void)
+{
+    g_auto(Fixture) f = fixture_new(3, 5, NULL);
+    g_autoptr(JsonObject) evacuated =
+        q_json_parse_object("{\"103\": \"node2\", \"104\": \"node3\"}", -1, NULL);
+
+    for (uint32_t vmid = 100; vmid <= 104; vmid++) {
+        g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+        HaConfig *config = cluster_config(f.world, sid);
+        HaService *service = cluster_service(f.world, sid);
+        char **nodes[] = { &config->node, &config->run->node, &service->node };
+
+        for (size_t i = 0; i < G_N_ELEMENTS(nodes); i++) {
+            g_free(*nodes[i]);
+            *nodes[i] = g_strdup("node2");
+        }
+        service->maintenance_node = g_strdup("node1");
+        if (vmid >= 103)
+            prediction_release_vm(f.world, config);
+    }
+    g_hash_table_add(f.world->status->requests, g_strdup("node1"));
+    g_hash_table_insert(f.world->status->nodes, g_strdup("node1"),
+                        GINT_TO_POINTER(HA_NODE_MAINTENANCE));
+    ((HaLrmStatus *)g_hash_table_lookup(f.world->lrm, "node1"))->mode = HA_MODE_MAINTENANCE;
+    cluster_config(f.world, "vm:101")->failback = false;
+    f.world->rules_text =
+        g_strdup("node-affinity: away\n\tresources vm:102\n\tnodes node2\n\tstrict 1\n");
+    predict_maintenance_end(&f.prediction, "node1", evacuated);
+    check(&f, "VM 101 will stay on node2: its failback is off\n"
+              "VM 102 will stay on node2: node1: rule 'away' allows only node2\n"
+              "VM 100 will migrate from node2 to node1\n"
+              "VM 103 will migrate from node2 to node1\n");
+    predict_maintenance_end(&f.prediction, "node3", NULL);
+    check(&f, "");
+}
+
 static void
 test_evacuation(void)
 {
@@ -533,6 +572,7 @@ main(int argc, char **argv)
     g_test_add_func("/preflight/replica", test_replica);
     g_test_add_func("/preflight/order-of-recoveries", test_order_of_recoveries);
     g_test_add_func("/preflight/maintenance", test_maintenance);
+    g_test_add_func("/preflight/maintenance-end", test_maintenance_end);
     g_test_add_func("/preflight/evacuation", test_evacuation);
     g_test_add_func("/preflight/rule", test_rule);
     g_test_add_func("/preflight/rule-of-replicated-vm", test_rule_of_replicated_vm);

@@ -78,7 +78,7 @@ const endMaintenance = (node: string) =>
     confirm({
         title: t('End the maintenance of {node}', { node }),
         action: t('End'),
-        text: t('VMs that were migrated for the maintenance return.'),
+        text: <Preflight action="end-maintenance" id={node} moves />,
         run: () => call('POST /cluster/ha/status/node-maintenance', { node, action: 'disable' }),
     });
 

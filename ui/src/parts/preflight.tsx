@@ -60,6 +60,8 @@ const SENTENCES: Record<string, string> = {
     'vm-restarts target': later('{guest} will be shut down, and will start on {target}.'),
     'vm-stays': later('{guest} stays: no other node may take it'),
     'vm-stays not-ha': later('{guest} stays: it is not under HA'),
+    'vm-stays failback': later('{guest} stays on {node}: its failback is off.'),
+    'vm-stays no-return': later('{guest} stays on {node}: {reason}'),
     'vm-leaves-ha': later('{guest} will not be protected by HA any more.'),
     'vm-unprotected': later('{guest} would not restart if {node} fails.'),
     'vm-unprotected while': later('{guest} would not restart if {node} fails while {while} is out of service.'),

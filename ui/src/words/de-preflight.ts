@@ -42,6 +42,8 @@ export const dePreflight: Record<string, string> = {
     "This node will lose its user '{user}'.": "Dieser Knoten verliert seinen Benutzer '{user}'.",
     'The VMs on {node} will have more memory than the node has for them.':
         'Die VMs auf {node} haben dann mehr Arbeitsspeicher, als der Knoten für sie hat.',
+    '{guest} stays on {node}: its failback is off.': '{guest} bleibt auf {node}: Ihr Failback ist ausgeschaltet.',
+    '{guest} stays on {node}: {reason}': '{guest} bleibt auf {node}: {reason}',
     'Some facts are missing or stale.': 'Einige Angaben fehlen oder sind veraltet.',
     '{guest} will migrate to another node.': '{guest} migriert auf einen anderen Knoten.',
     '{guest}: {node} → {target}': '{guest}: {node} → {target}',

@@ -545,7 +545,6 @@ export const de: Record<string, string> = {
     'End the maintenance of {node}': 'Wartung von {node} beenden',
     Begin: 'Beginn',
     End: 'Beenden',
-    'VMs that were migrated for the maintenance return.': 'VMs, die für die Wartung migriert wurden, kehren zurück.',
     'Reboot {node}': '{node} neu starten',
     'Shut {node} down': '{node} herunterfahren',
     Load: 'Last',
