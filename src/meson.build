@@ -1,11 +1,11 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
-  'base', 'runner/core',
+  'base', 'runner/core', 'monitor/core',
   'cfs/core', 'cluster/core', 'guest/operation/core',
   'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core', 'storage/restic/core',
-  'ops/shutdown/core', 'ops/update/core', 'ops/keys/core', 'monitor/core',
+  'ops/shutdown/core', 'ops/update/core', 'ops/keys/core',
   'activity/core', 'needs', 'preflight', 'setup', 'sim',
   'sys',
   'lab',
@@ -18,7 +18,7 @@ folders = [
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
-  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'activity', 'monitor', 'monitor/verdict', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'activity', 'monitor/facts', 'monitor/checks', 'monitor/views', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -17,7 +17,7 @@
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/conditions.h"
 #include "cfs/client/text.h"
-#include "ha/core/insight/statement.h"
+#include "monitor/core/finding.h"
 #include "ops/ha/tasks.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -156,7 +156,7 @@ api_caution(ApiCall *call, const char *text)
 void
 api_caution_with(ApiCall *call, JsonObject *statement)
 {
-    g_autofree char *line = ha_statement_line(statement);
+    g_autofree char *line = finding_line(statement);
 
     api_caution(call, line);
     if (call->priv->statements == NULL) {

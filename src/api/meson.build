@@ -1,5 +1,5 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
-api_deps = [ops_dep, network_core_dep, monitor_verdict_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
+api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api_deps += [activity_dep, history_dep]
 api_deps += [firewall_dep, netd_client_dep]
 api_deps += [import_dep, ha_watchdog_dep]

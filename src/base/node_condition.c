@@ -3,39 +3,19 @@
 
 enum { TEXT_CHARS_MAX = 400, KEY_BYTES_MAX = 30 * 1024 };
 
+/* clang-format off */
 static const NodeConditionType types[NODE_CONDITION_KINDS] = {
-    [NODE_CANNOT_WRITE] = { "cannot-write",
-                            "Free space on the node's system disk, or migrate its VMs away and "
-                            "repair the disk. The kernel log (dmesg) shows disk errors.",
-                            true, 0 },
-    [NODE_ROOT_SPACE] = { "root-space",
-                          "Remove old backups, ISO images or logs, or enlarge the file system.",
-                          false, 10 * 1000 },
-    [NODE_STORAGE_SPACE] = { "storage-space",
-                             "Remove unused volumes or snapshots, move disks to another storage, "
-                             "or enlarge the storage.",
-                             false, 10 * 1000 },
-    [NODE_CLOCK] = { "clock", "Check the node's time service: chronyc tracking, or timedatectl.",
-                     true, 30 * 1000 },
-    [NODE_LINK] = { "link",
-                    "Check the link's cable, switch port and MTU. For all links, run: pvesh get "
-                    "/cluster/links",
-                    true, 10 * 1000 },
-    [NODE_UPLINK] = { "uplink", "Check the cable and the switch port of the bridge's ports.", true,
-                      10 * 1000 },
-    [NODE_ZFS_DEGRADED] = { "zfs-degraded",
-                            "Find the failed disk with zpool status, and replace it with zpool "
-                            "replace.",
-                            true, 0 },
-    [NODE_NO_KVM] = { "no-kvm",
-                      "Enable virtualization in the firmware, and load the module kvm_intel or "
-                      "kvm_amd.",
-                      false, 60 * 1000 },
-    [NODE_PORT] = { "port",
-                    "Bring the bridge up with ifup. quorate-netd then restores the port: see "
-                    "systemctl status quorate-netd.",
-                    true, 10 * 1000 },
+    [NODE_CANNOT_WRITE]  = { "cannot-write", true },
+    [NODE_ROOT_SPACE]    = { "root-space" },
+    [NODE_STORAGE_SPACE] = { "storage-space" },
+    [NODE_CLOCK]         = { "clock", true },
+    [NODE_LINK]          = { "link", true },
+    [NODE_UPLINK]        = { "uplink", true },
+    [NODE_ZFS_DEGRADED]  = { "zfs-degraded", true },
+    [NODE_NO_KVM]        = { "no-kvm" },
+    [NODE_PORT]          = { "port", true },
 };
+/* clang-format on */
 
 const NodeConditionType *
 node_condition_type(NodeConditionKind kind)

@@ -33,12 +33,11 @@ typedef enum {
 
 enum { NODE_SPACE_WARN_PERCENT = 85 };
 
-/* What is the same for all conditions of one kind. */
+/* What the nodes publish with each condition. It is that of the kind's row in the catalogue of
+ * findings (monitor/core). */
 typedef struct {
-    const char *name;   /* in the API, in metrics and in notifications */
-    const char *remedy; /* a sentence for `pvecm doctor` and notifications */
-    bool is_fault;      /* false: a warning */
-    int notify_ms;      /* how long it must last before it is notified; -1: it is not */
+    const char *name;
+    bool is_fault; /* false: a warning */
 } NodeConditionType;
 
 const NodeConditionType *node_condition_type(NodeConditionKind kind);

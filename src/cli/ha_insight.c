@@ -137,7 +137,7 @@ print_unplaced(JsonObject *answer)
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        g_autofree char *line = ha_statement_line(q_json_object(row, "statement"));
+        g_autofree char *line = finding_line(q_json_object(row, "statement"));
 
         puts(line);
         print_replica(row, "  ");
@@ -160,7 +160,7 @@ print_others(JsonObject *answer)
         JsonObject *row = json_array_get_object_element(rows, i);
 
         if (json_object_has_member(row, "statement")) {
-            g_autofree char *line = ha_statement_line(q_json_object(row, "statement"));
+            g_autofree char *line = finding_line(q_json_object(row, "statement"));
 
             puts(line);
         }

@@ -8,6 +8,3 @@
  *  state are merged too, and show the oldest of their timestamps. The VMs come before times and
  *  advice. Without @grouped, each row is one line, as in Proxmox VE. */
 char *cli_ha_status_text(JsonArray *rows, bool grouped);
-
-/** cli_findings_text: (transfer full): the findings of `pvecm doctor`, with their remedies */
-char *cli_findings_text(JsonArray *findings);

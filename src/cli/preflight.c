@@ -1,6 +1,6 @@
 #include "cli/preflight.h"
 #include <stdio.h>
-#include "ha/core/insight/statement.h"
+#include "monitor/core/finding.h"
 
 int
 cli_show_preflight(const CliCall *call, JsonNode *answer)
@@ -10,7 +10,7 @@ cli_show_preflight(const CliCall *call, JsonNode *answer)
 
     for (guint i = 0; i < json_array_get_length(consequences); i++) {
         JsonObject *consequence = json_array_get_object_element(consequences, i);
-        g_autofree char *line = ha_statement_line(consequence);
+        g_autofree char *line = finding_line(consequence);
 
         printf("%-8s %s\n", q_json_string(consequence, "severity", ""), line);
     }

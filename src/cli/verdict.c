@@ -1,13 +1,13 @@
 #include "cli/verdict.h"
 #include <stdio.h>
 #include <string.h>
-#include "base/json_write.h"
 #include "cli/node_lines.h"
 #include "ha/core/insight/admission_statements.h"
-#include "monitor/core/verdict.h"
+#include "monitor/core/groups.h"
+#include "monitor/core/sentence.h"
 
 #define INDENT "        "
-#define ACCEPT_HINT "To accept a finding: pvecm accept-finding ID --reason TEXT\n"
+#define ACCEPT_HINT "To accept a finding: pvecm accept-finding ID|KIND --reason TEXT\n"
 
 enum { STATUS_FINDINGS_MAX = 3 };
 
@@ -34,61 +34,62 @@ append_headline(GString *out, JsonObject *verdict)
     g_string_append_c(out, '\n');
 }
 
-/* Returns: (transfer full): what to do, on lines that continue after INDENT; may be empty */
-static char *
-advice_of(JsonObject *finding)
+static JsonArray *
+entries_of(JsonObject *verdict)
 {
-    const char *command = q_json_string(finding, "command", NULL);
-    GString *advice = g_string_new(q_json_string(finding, "remedy", ""));
-    int more = (int)q_json_int(finding, "more", 0);
-
-    if (command != NULL && strstr(advice->str, command) == NULL) {
-        g_string_append_printf(advice, "%sRun: %s", advice->len > 0 ? "\n" INDENT : "", command);
-    }
-    if (more > 0) {
-        g_string_append_printf(advice, "%s%d more of this kind: pvecm verdict --all 1",
-                               advice->len > 0 ? "\n" INDENT : "", more);
-    }
-    return g_string_free(advice, FALSE);
+    return q_json_array(verdict, "groups") ?: q_json_array(verdict, "findings");
 }
 
 static void
-append_acceptance(GString *out, JsonObject *finding)
+append_line(GString *out, const char *template, JsonObject *facts)
+{
+    g_autofree char *line = sentence_make(template, facts);
+
+    if (line != nullptr) {
+        g_string_append_printf(out, INDENT "%s\n", line);
+    }
+}
+
+/* The lines after the sentence of a finding or a group. */
+static void
+append_details(GString *out, JsonObject *finding)
 {
     JsonObject *accepted = q_json_object(finding, "accepted");
-    g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(q_json_int(accepted, "time", 0));
-    g_autofree char *day = time != NULL ? g_date_time_format(time, "%F") : g_strdup("?");
+    g_autofree char *others = finding_group_others(finding);
+    g_autofree char *advice = finding_advice(finding, "\n" INDENT);
 
-    g_string_append_printf(out, INDENT "Accepted by %s on %s: %s\n",
-                           q_json_string(accepted, "user", ""), day,
-                           q_json_string(accepted, "reason", ""));
-    if (json_object_has_member(finding, "more")) {
-        g_string_append_printf(out, INDENT "%d more of this kind: pvecm verdict --all 1\n",
-                               (int)q_json_int(finding, "more", 0));
+    append_line(out, "It concerns {vmids:VM|VMs} {vmids}.", finding);
+    if (others != nullptr) {
+        g_string_append_printf(out, INDENT "The same applies to %s.\n", others);
     }
+    if (accepted != nullptr) {
+        g_autoptr(GDateTime) time =
+            g_date_time_new_from_unix_local(q_json_int(accepted, "time", 0));
+        g_autofree char *day = time != nullptr ? g_date_time_format(time, "%F") : g_strdup("?");
+
+        g_string_append_printf(out, INDENT "Accepted by %s on %s: %s\n",
+                               q_json_string(accepted, "user", ""), day,
+                               q_json_string(accepted, "reason", ""));
+    } else if (*advice != '\0') {
+        g_string_append_printf(out, INDENT "%s\n", advice);
+    }
+    append_line(out, "{more} more of this kind: pvecm verdict --all 1", finding);
 }
 
 char *
 cli_verdict_text(JsonObject *verdict)
 {
-    JsonArray *findings = q_json_array(verdict, "findings");
+    JsonArray *findings = entries_of(verdict);
     GString *out = g_string_new(NULL);
 
     append_headline(out, verdict);
     for (guint i = 0; i < json_array_get_length(findings); i++) {
         JsonObject *finding = json_array_get_object_element(findings, i);
-        g_autofree char *advice = advice_of(finding);
+        g_autofree char *lines = sentence_make(
+            "\n[{?accepted}accepted|{severity}] [{id}] ({kind})\n" INDENT "{text}.\n", finding);
 
-        g_string_append_printf(out, "\n%s %s (%s)\n" INDENT "%s.\n",
-                               is_accepted(finding) ? "accepted"
-                                                    : q_json_string(finding, "severity", ""),
-                               q_json_string(finding, "id", ""), q_json_string(finding, "kind", ""),
-                               q_json_string(finding, "text", ""));
-        if (is_accepted(finding)) {
-            append_acceptance(out, finding);
-        } else if (*advice != '\0') {
-            g_string_append_printf(out, INDENT "%s\n", advice);
-        }
+        g_string_append(out, lines ?: "");
+        append_details(out, finding);
     }
     if (open_count(verdict) > q_json_int(verdict, "unknown", 0)) {
         g_string_append(out, "\n" ACCEPT_HINT);
@@ -106,24 +107,29 @@ cli_show_verdict(const CliCall *call, JsonNode *answer)
 }
 
 char *
-cli_verdict_doctor_text(JsonObject *verdict)
+cli_findings_text(JsonArray *findings)
 {
-    JsonArray *findings = q_json_array(verdict, "findings");
-    g_autoptr(JsonArray) rows = json_array_new();
+    GString *out = g_string_new(nullptr);
 
     for (guint i = 0; i < json_array_get_length(findings); i++) {
         JsonObject *finding = json_array_get_object_element(findings, i);
 
         if (!is_accepted(finding)) {
-            g_autofree char *advice = advice_of(finding);
-            JsonObject *row = q_json_object_copy(finding);
-
-            json_object_set_string_member(row, "remedy", advice);
-            json_array_add_object_element(rows, row);
+            g_string_append_printf(out, "%-8s%s\n", q_json_string(finding, "severity", ""),
+                                   q_json_string(finding, "text", ""));
+            append_details(out, finding);
         }
     }
-    g_autofree char *lines = cli_findings_text(rows);
+    return g_string_free(out, FALSE);
+}
+
+char *
+cli_verdict_doctor_text(JsonObject *verdict)
+{
+    JsonArray *findings = entries_of(verdict);
+    g_autofree char *lines = cli_findings_text(findings);
     GString *out = g_string_new(lines);
+
     append_headline(out, verdict);
     if (json_array_get_length(findings) > 0) {
         g_string_append_printf(
@@ -140,14 +146,13 @@ append_worst(GString *out, JsonObject *verdict)
 {
     int shown = 0;
 
-    verdict_shorten(verdict, 1);
-    JsonArray *findings = q_json_array(verdict, "findings");
+    g_autoptr(JsonArray) findings = findings_shorten(q_json_array(verdict, "findings"), 1);
     for (guint i = 0; i < json_array_get_length(findings) && shown < STATUS_FINDINGS_MAX; i++) {
         JsonObject *finding = json_array_get_object_element(findings, i);
         /* A command is not shown without its remedy, which may be a caution. */
         g_autofree char *line = json_object_has_member(finding, "remedy")
                                     ? g_strconcat(q_json_string(finding, "text", ""), ".", NULL)
-                                    : ha_statement_line(finding);
+                                    : finding_line(finding);
 
         if (!is_accepted(finding)) {
             g_string_append_printf(out, "  %s\n", line);
@@ -228,7 +233,7 @@ append_statements(GString *out, JsonObject *admission, const char *which)
     g_autoptr(JsonArray) statements = ha_admission_statements(admission, which);
 
     for (guint i = 0; i < json_array_get_length(statements); i++) {
-        g_autofree char *line = ha_statement_line(json_array_get_object_element(statements, i));
+        g_autofree char *line = finding_line(json_array_get_object_element(statements, i));
 
         g_string_append_printf(out, "%s\n", line);
     }

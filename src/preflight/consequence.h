@@ -1,17 +1,12 @@
 #pragma once
-#include "base/json.h"
+#include "monitor/core/finding.h"
 
 /*
- * A consequence of an action is a statement (ha/core/insight/statement.h). It is collected as a
- * kind with flat facts. Its sentence is made last, from the facts that the caller may see.
+ * A consequence of an action is a finding of a kind FINDING_WILL_…. Its sentence is made again for
+ * the report, from the facts that the caller may see.
  *
  * The fact "reason" is a clause that may quote the cluster's configuration.
  */
-
-/** consequence_add: @vmid: 0: none. @...: names and string values of facts, then NULL. A NULL value
- *  is left out. Returns: (transfer none): the new element of @list */
-JsonObject *consequence_add(JsonArray *list, const char *kind, uint32_t vmid,
-                            ...) G_GNUC_NULL_TERMINATED;
 
 /** consequence_find: (transfer none) (nullable) */
 JsonObject *consequence_find(JsonArray *list, const char *kind, uint32_t vmid);

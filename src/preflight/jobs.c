@@ -117,15 +117,15 @@ preflight_compare_backups(JsonArray *consequences, const PreflightBackups *befor
 
         if (is_enabled(job) && storage != NULL
             && missing_storage(job, "storage", before->storages) == NULL)
-            consequence_add(consequences, "backup-job-fails", 0, "job", q_section_id(job),
-                            "storage", storage, NULL);
+            FINDING_ADD(consequences, FINDING_WILL_FAIL_BACKUP_JOB, .job = q_section_id(job),
+                        .storage = storage);
     }
     for (guint i = 0; i < vms->len; i++) {
         const PreflightVm *vm = &g_array_index(vms, PreflightVm, i);
 
         if (covers(&old, vm) && !covers(&new, vm))
-            consequence_add(consequences, "vm-loses-backup", vm->vmid, NULL);
+            FINDING_ADD(consequences, FINDING_WILL_LOSE_BACKUP, .vmid = vm->vmid);
     }
     if (old.saves_config && !new.saves_config)
-        consequence_add(consequences, "config-backup-ends", 0, NULL);
+        FINDING_ADD(consequences, FINDING_WILL_END_CONFIG_BACKUP);
 }

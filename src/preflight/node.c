@@ -56,15 +56,15 @@ predict_quorum_loss(const Prediction *prediction, HaTrial *trial, const char *no
 
     if (!prediction_has_online_node(world))
         return;
-    consequence_add(prediction->consequences, "quorum-lost", 0, "node", node, "reason", why, NULL);
+    FINDING_ADD(prediction->consequences, FINDING_WILL_LOSE_QUORUM, .node = node, .reason = why);
     for (guint i = 0; configs[i] != NULL; i++) {
         const HaConfig *config = configs[i];
 
         if (!config->unmanaged && prediction_runs_on(prediction, config->sid) != NULL
             && ha_world_online(world, config->node)
             && (config->run == NULL || !ha_generation_none(config->run->guard)))
-            consequence_add(prediction->consequences, "vm-suspended", ha_sid_vmid(config->sid),
-                            "node", config->node, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_BE_SUSPENDED,
+                        .vmid = ha_sid_vmid(config->sid), .node = config->node);
     }
 }
 
@@ -127,14 +127,14 @@ predict_departure(const Prediction *prediction, const HaConfig *config, const ch
     uint32_t vmid = ha_sid_vmid(config->sid);
 
     if (evacuates) {
-        consequence_add(prediction->consequences, "vm-migrates", vmid, "node", node, "target",
-                        config->node, NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE, .vmid = vmid, .node = node,
+                    .target = config->node);
         return;
     }
     g_autofree char *why = g_strdup_printf("the shutdown waits at most %d s for its migration",
                                            HA_SHUTDOWN_MIGRATION_S);
-    consequence_add(prediction->consequences, "vm-stops", vmid, "target", config->node, "cause",
-                    "migration", "reason", why, NULL);
+    FINDING_ADD(prediction->consequences, FINDING_WILL_STOP, .vmid = vmid, .target = config->node,
+                .cause = "migration", .reason = why);
 }
 
 /* @frozen_by: (nullable): the shutdown policy, if it makes the HA VMs wait for the node.
@@ -160,15 +160,15 @@ stop_vms(const Prediction *prediction, HaWorld *world, const char *node, bool ev
         } else if (prediction_service(world, config->sid) == NULL) {
             bool is_ha = !config->unmanaged && config->state != HA_REQUEST_IGNORED;
 
-            consequence_add(list, "vm-stops", vmid, "node", is_ha ? NULL : node, "cause",
-                            is_ha ? "requested" : "not-ha", "reason",
-                            is_ha ? "HA is requested to stop it" : NOT_HA, NULL);
+            FINDING_ADD(list, FINDING_WILL_STOP, .vmid = vmid, .node = is_ha ? NULL : node,
+                        .cause = is_ha ? "requested" : "not-ha",
+                        .reason = is_ha ? "HA is requested to stop it" : NOT_HA);
             set_aside(world, config);
         } else if (frozen_by != NULL) {
             g_autofree char *why = g_strdup_printf("the shutdown policy is '%s'", frozen_by);
 
-            consequence_add(list, "vm-stops", vmid, "node", node, "cause", "policy", "reason", why,
-                            NULL);
+            FINDING_ADD(list, FINDING_WILL_STOP, .vmid = vmid, .node = node, .cause = "policy",
+                        .reason = why);
             set_aside(world, config);
         } else {
             stop_for_failover(prediction, world, config);
@@ -197,9 +197,9 @@ predict_stays_down(const Prediction *prediction, HaTrial *trial, HaView *view, c
     if (service == NULL || !ha_outcome_is_down(trial, service))
         return false;
     g_autoptr(JsonObject) down = ha_outcome_stays_down(trial, view, service);
-    consequence_add(prediction->consequences, "vm-stops", ha_sid_vmid(sid), "node", node, "cause",
-                    q_json_string(down, "cause", NULL), "reason",
-                    q_json_string(down, "reason", NULL), NULL);
+    FINDING_ADD(prediction->consequences, FINDING_WILL_STOP, .vmid = ha_sid_vmid(sid), .node = node,
+                .cause = q_json_string(down, "cause", NULL),
+                .reason = q_json_string(down, "reason", NULL));
     return true;
 }
 
@@ -239,9 +239,9 @@ predict_failovers(const Prediction *prediction, HaTrial *trial, const GPtrArray 
         if (predict_stays_down(prediction, trial, view, sid, node)
             || predict_stays_down(prediction, other, other_view, sid, node) || target == NULL)
             continue;
-        consequence_add(prediction->consequences, "vm-restarts", ha_sid_vmid(sid), "node", node,
-                        "target", g_strcmp0(target, restarts_on(other, sid)) == 0 ? target : NULL,
-                        NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_RESTART, .vmid = ha_sid_vmid(sid),
+                    .node = node,
+                    .target = g_strcmp0(target, restarts_on(other, sid)) == 0 ? target : NULL);
     }
 }
 
@@ -277,8 +277,8 @@ predict_partner_moves(const Prediction *prediction, HaTrial *before, HaTrial *af
             continue;
         if (g_strcmp0(settled, config->node) != 0
             || has_partner_on(prediction, view, config->sid, node))
-            consequence_add(prediction->consequences, "vm-migrates", vmid, "node", runs_on,
-                            "target", config->node, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE, .vmid = vmid,
+                        .node = runs_on, .target = config->node);
     }
 }
 
@@ -298,8 +298,8 @@ predict_failed_returns(const Prediction *prediction, const char *node)
 
         if (stop != NULL && json_object_has_member(stop, "node")) {
             json_object_remove_member(stop, "node");
-            consequence_add(prediction->consequences, "vm-cannot-start", vmid, "reason", obstacle,
-                            NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_NOT_START, .vmid = vmid,
+                        .reason = obstacle);
         }
     }
 }
@@ -330,8 +330,9 @@ predict_stops_without_quorum(const Prediction *prediction, const char *node)
         const HaRun *run = configs[i]->run;
 
         if (run != NULL && !run->stated_dead && strcmp(run->node, node) == 0)
-            consequence_add(prediction->consequences, "vm-stops", ha_sid_vmid(configs[i]->sid),
-                            "cause", "no-quorum", "reason", "no VM starts without quorum", NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_STOP,
+                        .vmid = ha_sid_vmid(configs[i]->sid), .cause = "no-quorum",
+                        .reason = "no VM starts without quorum");
     }
 }
 
@@ -380,8 +381,9 @@ predict_maintenance(const Prediction *prediction, const char *node)
     for (guint i = 0; configs[i] != NULL; i++) {
         if ((configs[i]->unmanaged || configs[i]->state == HA_REQUEST_IGNORED)
             && g_strcmp0(prediction_runs_on(prediction, configs[i]->sid), node) == 0)
-            consequence_add(prediction->consequences, "vm-stays", ha_sid_vmid(configs[i]->sid),
-                            "node", node, "cause", "not-ha", "reason", NOT_HA, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_STAY,
+                        .vmid = ha_sid_vmid(configs[i]->sid), .node = node, .cause = "not-ha",
+                        .reason = NOT_HA);
     }
     g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
     g_autoptr(HaTrial) after = ha_trial_fork(before);
@@ -463,16 +465,17 @@ add_planned_vm(const Prediction *prediction, const PredictedEvacuation *evacuati
     const char *why = q_json_string(vm, "reason", NULL), *lock = q_json_string(vm, "lock", NULL);
 
     if (why != NULL) {
-        consequence_add(prediction->consequences,
-                        evacuation->allow_shutdown && lock == NULL ? "vm-stops" : "vm-stays", vmid,
-                        "node", evacuation->node, "cause", "no-target", "reason", why, NULL);
+        FINDING_ADD(prediction->consequences,
+                    evacuation->allow_shutdown && lock == NULL ? FINDING_WILL_STOP
+                                                               : FINDING_WILL_STAY,
+                    .vmid = vmid, .node = evacuation->node, .cause = "no-target", .reason = why);
         return false;
     }
     g_autofree char *waits =
         lock != NULL ? g_strdup_printf("it waits for the task with the lock '%s'", lock) : NULL;
-    consequence_add(prediction->consequences, "vm-migrates", vmid, "node", evacuation->node,
-                    "target", q_json_string(vm, "target", NULL), "cause",
-                    q_json_bool(vm, "ha", false) ? NULL : "not-ha", "reason", waits, NULL);
+    FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE, .vmid = vmid,
+                .node = evacuation->node, .target = q_json_string(vm, "target", NULL),
+                .cause = q_json_bool(vm, "ha", false) ? NULL : "not-ha", .reason = waits);
     return true;
 }
 
@@ -520,11 +523,13 @@ predict_leave(const Prediction *prediction, const char *node)
         uint32_t vmid = ha_sid_vmid(configs[i]->sid);
 
         if (g_strcmp0(home, node) == 0) {
-            consequence_add(prediction->consequences, "vm-orphaned", vmid, "node", node, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_BE_ORPHANED, .vmid = vmid,
+                        .node = node);
             if (settled != NULL)
                 set_aside(world, settled);
         } else if (preflight_replicates(prediction->replication_jobs, vmid, home, node)) {
-            consequence_add(prediction->consequences, "vm-loses-replica", vmid, "node", node, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_LOSE_REPLICA, .vmid = vmid,
+                        .node = node);
             if (settled != NULL && settled->copies != NULL)
                 g_hash_table_remove(settled->copies, node);
         }

@@ -111,8 +111,8 @@ add_overcommitted(const Prediction *prediction, JsonArray *rows)
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
 
-        consequence_add(prediction->consequences, "node-overcommitted", 0, "node",
-                        q_json_string(row, "node", ""), NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_OVERCOMMIT,
+                    .node = q_json_string(row, "node", ""));
     }
 }
 
@@ -140,10 +140,10 @@ predict_moves(const Prediction *prediction, const HaWorld *world, const HaQuesti
         bool is_live = strcmp(q_json_string(move, "action", ""), "migrate") == 0;
 
         if (prediction_runs_on(prediction, sid) != NULL)
-            consequence_add(list, is_live ? "vm-migrates" : "vm-restarts", ha_sid_vmid(sid), "node",
-                            q_json_string(move, "from", ""), "target",
-                            q_json_string(move, "to", ""), "reason",
-                            q_json_string(move, "warning", NULL), NULL);
+            FINDING_ADD(list, is_live ? FINDING_WILL_MIGRATE : FINDING_WILL_RESTART,
+                        .vmid = ha_sid_vmid(sid), .node = q_json_string(move, "from", ""),
+                        .target = q_json_string(move, "to", ""),
+                        .reason = q_json_string(move, "warning", NULL));
     }
     for (guint i = 0; i < count_rows(result, "staying"); i++) {
         JsonObject *row = row_at(result, "staying", i);
@@ -152,15 +152,15 @@ predict_moves(const Prediction *prediction, const HaWorld *world, const HaQuesti
             world->status->disarm_mode != NULL ? g_strdup("HA is disarmed") : why_no_target(row);
 
         if (prediction_runs_on(prediction, sid) != NULL)
-            consequence_add(list, "vm-stays", ha_sid_vmid(sid), "node",
-                            q_json_string(row, "node", ""), "cause", "no-target", "reason", why,
-                            NULL);
+            FINDING_ADD(list, FINDING_WILL_STAY, .vmid = ha_sid_vmid(sid),
+                        .node = q_json_string(row, "node", ""), .cause = "no-target",
+                        .reason = why);
     }
     for (guint i = 0; question->rules_text != NULL && i < count_rows(result, "rules"); i++) {
         JsonObject *row = row_at(result, "rules", i);
 
-        consequence_add(list, "rule-ignored", 0, "rule", q_json_string(row, "rule", ""), "reason",
-                        q_json_string(row, "text", ""), NULL);
+        FINDING_ADD(list, FINDING_WILL_IGNORE_RULE, .rule = q_json_string(row, "rule", ""),
+                    .reason = q_json_string(row, "text", ""));
     }
     add_overcommitted(prediction, q_json_array(result, "overcommitted"));
 }
@@ -180,11 +180,11 @@ predict_requests(const Prediction *prediction, const HaWorld *changed)
         if (old == NULL || old->unmanaged || old->state == HA_REQUEST_IGNORED)
             continue;
         if (config->unmanaged || config->state == HA_REQUEST_IGNORED)
-            consequence_add(prediction->consequences, "vm-leaves-ha", vmid, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_LEAVE_HA, .vmid = vmid);
         else if (old->state == HA_REQUEST_STARTED && config->state != HA_REQUEST_STARTED
                  && prediction_runs_on(prediction, config->sid) != NULL)
-            consequence_add(prediction->consequences, "vm-stops", vmid, "cause", "requested",
-                            "reason", "HA is requested to stop it", NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_STOP, .vmid = vmid,
+                        .cause = "requested", .reason = "HA is requested to stop it");
     }
 }
 
@@ -192,8 +192,8 @@ bool
 prediction_check_quorate(const Prediction *prediction)
 {
     if (!prediction->world->quorate)
-        consequence_add(prediction->consequences, "unknown", 0, "cause", "no-quorum", "reason",
-                        "the cluster has no quorum", NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_BE_UNKNOWN, .cause = "no-quorum",
+                    .reason = "the cluster has no quorum");
     return prediction->world->quorate;
 }
 
@@ -239,8 +239,8 @@ predict_unready_targets(const Prediction *prediction)
             continue;
         g_autofree char *why = g_strdup_printf("no VM starts on %s while %s", nodes[i]->name,
                                                nodes[i]->readiness.lrm_fault);
-        consequence_add(prediction->consequences, "unknown", 0, "cause", "target-not-ready",
-                        "reason", why, NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_BE_UNKNOWN, .cause = "target-not-ready",
+                    .reason = why);
     }
 }
 
@@ -250,6 +250,6 @@ predict_stale_facts(const Prediction *prediction)
     g_autoptr(JsonArray) texts = ha_outcome_unknown(prediction->world);
 
     for (guint i = 0; i < json_array_get_length(texts); i++)
-        consequence_add(prediction->consequences, "stale-facts", 0, "reason",
-                        q_json_string_at(texts, i), NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_LACK_FACTS,
+                    .reason = q_json_string_at(texts, i));
 }

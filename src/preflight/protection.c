@@ -114,10 +114,11 @@ add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, c
     } else if (on_absent != NULL && !ha_outcome_has_online_replica(world, sid)) {
         reason = on_absent;
     }
-    consequence_add(prediction->consequences, domain != NULL ? "vm-needs-domain" : "vm-unprotected",
-                    ha_sid_vmid(sid), "node", home, "domain", domain, "while", absent, "cause",
-                    cause, "reason", reason, "command",
-                    absent == NULL ? q_json_string(down, "command", NULL) : NULL, NULL);
+    FINDING_ADD(prediction->consequences,
+                domain != NULL ? FINDING_WILL_NEED_DOMAIN : FINDING_WILL_BE_UNPROTECTED,
+                .vmid = ha_sid_vmid(sid), .node = home, .domain = domain, .absent = absent,
+                .cause = cause, .reason = reason,
+                .command = absent == NULL ? q_json_string(down, "command", NULL) : NULL);
 }
 
 static bool
@@ -177,8 +178,7 @@ predict_domain_votes(const Prediction *prediction, const HaWorld *before, const 
 
         if (g_strv_length(new) > 1 && !ha_trial_keeps_quorum(after, (const char *const *)new, NULL)
             && ha_trial_keeps_quorum(before, (const char *const *)old, NULL))
-            consequence_add(prediction->consequences, "domain-has-majority", 0, "domain", *label,
-                            NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_NEED_DOMAIN_VOTES, .domain = *label);
     }
 }
 
@@ -201,7 +201,8 @@ predict_votes(const Prediction *prediction, const HaWorld *before, const HaWorld
     if (needed->len == 0 || online < 2)
         return;
     g_ptr_array_add(needed, NULL);
-    const char *kind = has_running_ha_vm(prediction) ? "no-spare-vote" : "quorum-at-risk";
-    JsonObject *consequence = consequence_add(prediction->consequences, kind, 0, NULL);
-    json_object_set_array_member(consequence, "nodes", q_json_strv((char **)needed->pdata));
+    FINDING_ADD(prediction->consequences,
+                has_running_ha_vm(prediction) ? FINDING_WILL_LACK_SPARE_VOTE
+                                              : FINDING_WILL_RISK_QUORUM,
+                .nodes = (const char *const *)needed->pdata);
 }

@@ -295,24 +295,6 @@ vm_filter_error(VmFilter *filter, GError *error)
 
 static JsonNode *filter_node(VmFilter *filter, const char *key, JsonNode *node);
 
-/* Returns: (transfer full) (nullable): what is left of "VMs that …: 100, 101 and 3 more", which may
- * be ""; nullptr for another text */
-static char *
-filter_vm_list(VmFilter *filter, const char *text)
-{
-    g_auto(GStrv) pieces = g_regex_split_simple(
-        "\\A(.*VMs[^:\\n]*: )(" ID "(?:, " ID ")*)( and \\d+ more|)\\z", text, 0, 0);
-
-    if (g_strv_length(pieces) < 4 || vm_filter_find(filter, "", pieces[1]) != 0) {
-        return nullptr;
-    }
-    g_auto(GStrv) ids = g_strsplit(pieces[2], ", ", -1);
-    g_autofree char *rest = keep_parts(filter, "vmid", ids, ", ");
-    const char *more = *pieces[3] == '\0' ? "" : *rest != '\0' ? " and others" : "others";
-    return *rest != '\0' || *more != '\0' ? g_strconcat(pieces[1], rest, more, nullptr)
-                                          : g_strdup("");
-}
-
 /* Returns: (transfer full) (nullable): nullptr if nothing is left of @node */
 static JsonNode *
 filter_value(VmFilter *filter, const char *key, JsonNode *node)
@@ -433,9 +415,6 @@ static JsonNode *
 filter_object(VmFilter *filter, const char *key, JsonObject *object)
 {
     const char *upid = q_json_string(object, "upid", nullptr);
-    const char *text = q_json_string(object, "text", nullptr);
-    g_autofree char *list =
-        text != nullptr && strstr(text, "VMs") != nullptr ? filter_vm_list(filter, text) : nullptr;
     uint32_t vmid;
     g_autoptr(JsonObject) kept = json_object_new();
     JsonObjectIter iter;
@@ -444,9 +423,6 @@ filter_object(VmFilter *filter, const char *key, JsonObject *object)
 
     if (upid != nullptr && vm_filter_is_own_task(filter, upid, &vmid)) {
         return filter_own_task(filter, object, vmid);
-    }
-    if (list != nullptr && *list == '\0') {
-        return nullptr;
     }
     json_object_iter_init_ordered(&iter, object);
     while (json_object_iter_next_ordered(&iter, &name, &member)) {
@@ -463,9 +439,6 @@ filter_object(VmFilter *filter, const char *key, JsonObject *object)
         } else if (JSON_NODE_HOLDS_VALUE(member) && !q_is_word_of(MORE_ID_KEYS " command", name)) {
             json_object_set_string_member(kept, name, VM_FILTER_WITHHELD);
         }
-    }
-    if (list != nullptr) {
-        json_object_set_string_member(kept, "text", list);
     }
     correct_counts(kept);
     return q_json_node_object(g_steal_pointer(&kept));

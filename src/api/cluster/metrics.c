@@ -4,10 +4,10 @@
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/version.h"
-#include "monitor/doctor.h"
-#include "monitor/metrics.h"
-#include "monitor/samples.h"
-#include "monitor/verdict/latest.h"
+#include "monitor/views/doctor.h"
+#include "monitor/views/metrics.h"
+#include "monitor/views/samples.h"
+#include "monitor/views/latest.h"
 
 #define MAY_AUDIT "perm(/, Sys.Audit)"
 
@@ -204,9 +204,12 @@ doctor_run(ApiCall *call, const void *data, GError **error)
 {
     const char *from = ((const DoctorArgs *)data)->upgrade_from;
     UpgradeFrom release = g_strcmp0(from, "0.5.0") == 0 ? UPGRADE_FROM_0_5 : UPGRADE_FROM_0_4;
-    JsonObject *result = from == NULL ? api_check_cluster(call, false, error)
-                                      : monitor_doctor_upgrade(release, error);
+    JsonObject *result = from != NULL ? doctor_upgrade(release, error) : NULL;
+    JsonObject *verdict = from == NULL ? api_check_cluster(call, false, &result, error) : NULL;
 
+    if (verdict != NULL) {
+        json_object_set_object_member(result, "verdict", verdict);
+    }
     return result != NULL ? q_json_node_object(result) : NULL;
 }
 

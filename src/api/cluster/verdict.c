@@ -1,47 +1,56 @@
 #include "api/cluster/verdict.h"
-#include "monitor/core/verdict.h"
-#include "monitor/doctor_files.h"
-#include "monitor/verdict/check.h"
+#include "monitor/core/finding.h"
+#include "monitor/core/groups.h"
+#include "monitor/views/doctor.h"
+#include "monitor/views/verdict.h"
 #include "sys/clock.h"
 
 #define MAY_ACCEPT "perm(/, Sys.Audit, Sys.Modify)"
 
 enum { LISTED_MAX = 20, REASON_CHARS_MAX = 200, SELECTOR_CHARS_MAX = 64 };
 
-/* Before the list is shortened. The level still includes them. */
+/* The level still includes what is hidden. */
 static void
-hide_other_vms(ApiCall *call, JsonArray *findings)
+hide_from_caller(ApiCall *call, JsonArray *findings)
 {
-    for (guint i = json_array_get_length(findings); i > 0; i--) {
-        uint32_t vmid =
-            (uint32_t)q_json_int(json_array_get_object_element(findings, i - 1), "vmid", 0);
+    bool may_read_files = api_may(call, "/", "Permissions.Modify");
+
+    for (guint i = json_array_get_length(findings); i-- > 0;) {
+        JsonObject *finding = json_array_get_object_element(findings, i);
+        uint32_t vmid = (uint32_t)q_json_int(finding, "vmid", 0);
 
         if (vmid != 0 && !api_require(call, "VM.Audit", NULL, "/vms/%u", vmid)) {
-            json_array_remove_element(findings, i - 1);
+            json_array_remove_element(findings, i);
+        } else if (!may_read_files && finding_has_flag(finding, FINDING_QUOTES_FILE)) {
+            json_object_remove_member(finding, "reason");
+            json_object_remove_member(finding, "id"); /* a digest of that */
+            finding_reword(finding);
         }
     }
 }
 
 JsonObject *
-api_check_cluster(ApiCall *call, bool all, GError **error)
+api_check_cluster(ApiCall *call, bool all, JsonObject **doctor, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
-    JsonObject *result = view != NULL ? verdict_check(cfs, view, error) : NULL;
+    JsonObject *verdict = view != NULL ? verdict_check(cfs, view, error) : NULL;
 
-    if (result == NULL) {
+    if (verdict == NULL) {
         return NULL;
     }
-    JsonObject *verdict = q_json_object(result, "verdict");
-    hide_other_vms(call, q_json_array(verdict, "findings"));
+    JsonArray *findings = q_json_array(verdict, "findings");
+    hide_from_caller(call, findings);
+    if (doctor != NULL) {
+        *doctor = doctor_result(findings);
+    }
     if (!all) {
-        verdict_shorten(verdict, LISTED_MAX);
+        g_autoptr(JsonArray) groups = finding_groups(findings);
+
+        json_object_set_array_member(verdict, "groups", findings_shorten(groups, LISTED_MAX));
+        json_object_set_array_member(verdict, "findings", findings_shorten(findings, LISTED_MAX));
     }
-    if (!api_may(call, "/", "Permissions.Modify")) {
-        doctor_hide_file_contents(result);
-        doctor_hide_file_contents(verdict);
-    }
-    return result;
+    return verdict;
 }
 
 typedef struct {
@@ -50,7 +59,7 @@ typedef struct {
 
 static const ApiParam verdict_params[] = {
     API_PARAM(VerdictArgs, all, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "List all findings, not only the first 20 of each kind."),
+              .doc = "List all findings, not only the first 20 of each kind, and no groups."),
     { 0 },
 };
 
@@ -63,7 +72,8 @@ static const ApiColumn verdict_columns[] = {
     { "warnings", API_INTEGER, .doc = "Number of warnings that are not accepted." },
     { "unknown",  API_INTEGER, .doc = "Number of findings about missing or stale facts." },
     { "accepted", API_INTEGER, .doc = "Number of accepted findings." },
-    { "findings", API_ANY,     .doc = "Each has id, kind, severity and text, and may have command, remedy, node, nodes, vmid, cause, age, accepted and more." },
+    { "findings", API_ANY,     .doc = "Each has id, kind, severity and text, and may have case, command, run-on, remedy, accepted, more, and facts such as node and vmid." },
+    { "groups",   API_ANY,     .optional = true, .doc = "The findings again, with one entry and one command for those that differ only in their VM or node. Absent with all." },
     { "time",     API_INTEGER, .renderer = "timestamp", .doc = "When the verdict was computed." },
     { "node",     API_STRING,  .doc = "The node that computed it." },
     { 0 },
@@ -73,9 +83,9 @@ static const ApiColumn verdict_columns[] = {
 static JsonNode *
 verdict_run(ApiCall *call, const void *data, GError **error)
 {
-    g_autoptr(JsonObject) result = api_check_cluster(call, ((const VerdictArgs *)data)->all, error);
+    JsonObject *verdict = api_check_cluster(call, ((const VerdictArgs *)data)->all, NULL, error);
 
-    return result != NULL ? json_object_dup_member(result, "verdict") : NULL;
+    return verdict != NULL ? q_json_node_object(verdict) : NULL;
 }
 
 const ApiMethod api_cluster_verdict = {

@@ -4,7 +4,7 @@
 #include "ha/core/insight/other_vms.h"
 #include "ha/core/model/domains.h"
 #include "ha/crm_socket.h"
-#include "monitor/domains.h"
+#include "monitor/facts/domains.h"
 #include "ops/preflight/preflight.h"
 
 static bool

@@ -49,7 +49,7 @@ unknown(const char *cause, const char *reason)
 {
     JsonArray *consequences = json_array_new();
 
-    consequence_add(consequences, "unknown", 0, "cause", cause, "reason", reason, NULL);
+    FINDING_ADD(consequences, FINDING_WILL_BE_UNKNOWN, .cause = cause, .reason = reason);
     return consequences;
 }
 

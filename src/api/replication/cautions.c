@@ -3,7 +3,7 @@
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "monitor/doctor_host.h"
+#include "monitor/checks/host.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 
@@ -71,8 +71,8 @@ encryption_text(CfsClient *cfs, StorageSet *set, const ReplicationJob *job, cons
     for (guint i = 0; text == NULL && i < volids->len; i++) {
         g_autofree char *storage = g_strndup(volids->pdata[i], strcspn(volids->pdata[i], ":"));
 
-        text = doctor_host_send_warning(cfs, node, storage);
-        text = text != NULL ? text : doctor_host_send_warning(cfs, job->target, storage);
+        text = host_send_warning(cfs, node, storage);
+        text = text != NULL ? text : host_send_warning(cfs, job->target, storage);
     }
     return text;
 }

@@ -2,12 +2,11 @@
 #include "base/json.h"
 
 /*
- * One verdict from all findings. A finding is a statement (ha/core/insight/statement.h) with the
- * severity "fault", "warning" or "unknown".
+ * One verdict from all findings (finding.h).
  *
- * Its ID is a digest of its facts, so an acceptance ends when they change. The facts are its kind,
- * severity, node, VM and text. A finding whose text has an age or another number that drifts sets
- * the member "facts", which then stands for the text.
+ * A finding's ID is a digest of its severity, its identity and the names of its VMs, because
+ * another VM may get a VM's ID. So an acceptance ends when the facts change, and covers no later
+ * VM.
  */
 
 extern const char *const verdict_levels[]; /* safe, at-risk, trouble, unknown; NULL at the end */
@@ -15,7 +14,8 @@ extern const char *const verdict_levels[]; /* safe, at-risk, trouble, unknown; N
 /**
  * verdict_judge:
  * @findings: each gets its "id", and "accepted" if @acceptances has it
- * @acceptances: of acceptances_parse()
+ * @names: VM ID -> the VM's name
+ * @acceptances: (inout): see acceptances_apply()
  * @promise: (nullable): the failures that the cluster survives, as a sentence. It is left out
  *   while there is a fault, or something is unknown.
  *
@@ -23,11 +23,5 @@ extern const char *const verdict_levels[]; /* safe, at-risk, trouble, unknown; N
  *   The numbers count findings; an accepted one counts only as accepted. The order is: faults,
  *   unknown facts, warnings, accepted findings.
  */
-JsonObject *verdict_judge(JsonArray *findings, JsonObject *acceptances, const char *promise);
-
-/** verdict_shorten: keeps the first @max open and the first @max accepted findings of each kind.
- *  The last of them gets "more", the number of those that were left out. */
-void verdict_shorten(JsonObject *verdict, int max);
-
-/** verdict_age_text: (transfer full): "48 s", "5 min", "3 h", "12 d" */
-char *verdict_age_text(int64_t age_s);
+JsonObject *verdict_judge(JsonArray *findings, GHashTable *names, JsonObject *acceptances,
+                          const char *promise);

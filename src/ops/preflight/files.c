@@ -175,10 +175,11 @@ compare_needs(Change *change, const PreflightVm *vm, const char *new_text, HaCon
     g_autofree char *why = why_no_start(new, nodes_of(change, &change->after), vm->node);
 
     if (why != NULL && old_why == NULL)
-        consequence_add(change->consequences, "vm-cannot-start", vm->vmid, "volume", lost, "reason",
-                        why, NULL);
+        FINDING_ADD(change->consequences, FINDING_WILL_NOT_START, .vmid = vm->vmid, .volume = lost,
+                    .reason = why);
     else if (lost != NULL)
-        consequence_add(change->consequences, "vm-loses-volume", vm->vmid, "volume", lost, NULL);
+        FINDING_ADD(change->consequences, FINDING_WILL_LOSE_VOLUME, .vmid = vm->vmid,
+                    .volume = lost);
     if (config != NULL)
         refit(config, new, change->after.nodes);
 }
@@ -193,7 +194,7 @@ compare_vm(Change *change, const PreflightVm *vm)
         change->world != NULL ? g_hash_table_lookup(change->world->configs, sid) : NULL;
 
     if (text != NULL && *text == '\0') {
-        consequence_add(change->consequences, "vm-removed", vm->vmid, NULL);
+        FINDING_ADD(change->consequences, FINDING_WILL_BE_REMOVED, .vmid = vm->vmid);
         return;
     }
     if (text != NULL || json_object_has_member(change->files, STORAGE_FILE))
@@ -203,8 +204,8 @@ compare_vm(Change *change, const PreflightVm *vm)
     g_autoptr(GPtrArray) targets = preflight_lost_replicas(change->before.replication_jobs,
                                                            change->after.replication_jobs, vm);
     for (guint i = 0; i < targets->len; i++) {
-        consequence_add(change->consequences, "vm-loses-replica", vm->vmid, "node",
-                        targets->pdata[i], NULL);
+        FINDING_ADD(change->consequences, FINDING_WILL_LOSE_REPLICA, .vmid = vm->vmid,
+                    .node = targets->pdata[i]);
         if (config != NULL && config->copies != NULL)
             g_hash_table_remove(config->copies, targets->pdata[i]);
     }
@@ -301,17 +302,18 @@ preflight_discard_files(CfsClient *cfs, JsonArray *consequences, GError **error)
     g_autoptr(GPtrArray) users = q_sorted_keys(access->users);
 
     for (guint i = 0; i < guests->len; i++)
-        consequence_add(consequences, "vm-removed", ((BackupGuest *)guests->pdata[i])->vmid, NULL);
+        FINDING_ADD(consequences, FINDING_WILL_BE_REMOVED,
+                    .vmid = ((BackupGuest *)guests->pdata[i])->vmid);
     for (guint i = 0; i < ids->len; i++) {
         if (strcmp(ids->pdata[i], "local") != 0)
-            consequence_add(consequences, "storage-removed", 0, "storage", ids->pdata[i], NULL);
+            FINDING_ADD(consequences, FINDING_WILL_REMOVE_STORAGE, .storage = ids->pdata[i]);
     }
     for (guint i = 0; i < jobs->len; i++)
-        consequence_add(consequences, "backup-job-removed", 0, "job", q_section_id(jobs->pdata[i]),
-                        NULL);
+        FINDING_ADD(consequences, FINDING_WILL_REMOVE_BACKUP_JOB,
+                    .job = q_section_id(jobs->pdata[i]));
     for (guint i = 0; i < users->len; i++) {
         if (strcmp(users->pdata[i], ACCESS_ROOT) != 0)
-            consequence_add(consequences, "user-removed", 0, "user", users->pdata[i], NULL);
+            FINDING_ADD(consequences, FINDING_WILL_REMOVE_USER, .user = users->pdata[i]);
     }
     return true;
 }

@@ -80,7 +80,7 @@ run_evacuation(Ops *ops, const PreflightRequest *request, const Prediction *pred
     if (vms == NULL)
         return false;
     if (!evacuation_check_plan(vms, request->node, request->allow_shutdown, &refusal))
-        consequence_add(prediction->consequences, "refused", 0, "reason", refusal->message, NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_BE_REFUSED, .reason = refusal->message);
     predict_evacuation(prediction,
                        &(PredictedEvacuation){ request->node, vms, request->allow_shutdown });
     return true;
@@ -100,8 +100,8 @@ run_update(Ops *ops, const PreflightRequest *request, const Prediction *predicti
                                            .reboots = !request->stays_up };
 
         if (json_object_has_member(step, "problem"))
-            consequence_add(prediction->consequences, "refused", 0, "node", evacuation.node,
-                            "reason", q_json_string(step, "problem", ""), NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_BE_REFUSED, .node = evacuation.node,
+                        .reason = q_json_string(step, "problem", ""));
         predict_evacuation(prediction, &evacuation);
     }
     return plan != NULL;
@@ -194,7 +194,7 @@ add_failed_starts(CfsClient *cfs, const char *node, JsonArray *consequences)
         if (why != NULL && strcmp(kind, "vm-stops") == 0)
             json_object_remove_member(one, "node");
         if (why != NULL)
-            consequence_add(consequences, "vm-cannot-start", vmid, "reason", why, NULL);
+            FINDING_ADD(consequences, FINDING_WILL_NOT_START, .vmid = vmid, .reason = why);
     }
 }
 
@@ -289,12 +289,13 @@ check_quorum_only(Ops *ops, const char *node, JsonArray *consequences)
         || !g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM))
         return;
     g_autoptr(GPtrArray) runs = cfs_runs(ops->cfs, 0, NULL);
-    consequence_add(consequences, "quorum-lost", 0, "node", node, NULL);
+    FINDING_ADD(consequences, FINDING_WILL_LOSE_QUORUM, .node = node);
     for (guint i = 0; runs != NULL && i < runs->len; i++) {
         const CfsRun *run = runs->pdata[i];
 
         if (!run->dead && run->guard.epoch != 0 && strcmp(run->node, node) != 0)
-            consequence_add(consequences, "vm-suspended", run->vmid, "node", run->node, NULL);
+            FINDING_ADD(consequences, FINDING_WILL_BE_SUSPENDED, .vmid = run->vmid,
+                        .node = run->node);
     }
 }
 
@@ -475,7 +476,7 @@ preflight_run(Ops *ops, const PreflightRequest *request)
     g_autoptr(GError) error = NULL;
 
     if (!run(ops, request, consequences, &error))
-        consequence_add(consequences, "unknown", 0, "cause", "failed", "reason", error->message,
-                        NULL);
+        FINDING_ADD(consequences, FINDING_WILL_BE_UNKNOWN, .cause = "failed",
+                    .reason = error->message);
     return consequences;
 }

@@ -1,6 +1,6 @@
 #include "ops/update/node.h"
 #include <inttypes.h>
-#include "monitor/doctor_host.h"
+#include "monitor/checks/host.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
 #include "ops/update/baseline.h"
@@ -300,7 +300,7 @@ carry_out(Task *task, const UpdateAction *action, GError **error)
     case UPDATE_DO_CHECK_QUORUM:
         /* After the command, this action leads to the reboot. */
         return evacuation_check_quorum(ops, ops->node, error)
-               && (!own_entry(task)->is_updated || doctor_host_check_reboot(ops->cfs, error));
+               && (!own_entry(task)->is_updated || host_check_reboot(ops->cfs, error));
     case UPDATE_DO_EVACUATE:
         return evacuate(ops, &evacuation, error);
     case UPDATE_DO_RUN_COMMAND:

@@ -3,7 +3,7 @@
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
-#include "monitor/facts.h"
+#include "monitor/facts/facts.h"
 #include "ops/update/request.h"
 #include "replication/state/files.h"
 

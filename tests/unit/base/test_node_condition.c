@@ -55,15 +55,6 @@ test_fits_a_status_key(void)
     g_assert_nonnull(node_conditions_find(parsed, NODE_CANNOT_WRITE, NULL));
 }
 
-static void
-test_every_kind_has_a_remedy(void)
-{
-    for (int kind = 0; kind < NODE_CONDITION_KINDS; kind++) {
-        g_assert_nonnull(node_condition_type(kind)->name);
-        g_assert_nonnull(node_condition_type(kind)->remedy);
-    }
-}
-
 int
 main(int argc, char **argv)
 {
@@ -71,6 +62,5 @@ main(int argc, char **argv)
     g_test_add_func("/node-condition/round-trip", test_round_trip);
     g_test_add_func("/node-condition/ignored", test_ignored);
     g_test_add_func("/node-condition/fits-a-status-key", test_fits_a_status_key);
-    g_test_add_func("/node-condition/remedies", test_every_kind_has_a_remedy);
     return g_test_run();
 }

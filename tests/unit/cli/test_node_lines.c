@@ -44,39 +44,10 @@ test_status(void)
                     "times c: 20 s\n");
 }
 
-static void
-add_finding(JsonArray *rows, const char *severity, const char *node, const char *text,
-            const char *remedy)
-{
-    JsonObject *row = q_json_with_string("severity", severity);
-
-    q_json_set_optional(row, "node", node);
-    json_object_set_string_member(row, "text", text);
-    json_object_set_string_member(row, "remedy", remedy);
-    json_array_add_object_element(rows, row);
-}
-
-static void
-test_findings(void)
-{
-    g_autoptr(JsonArray) rows = json_array_new();
-
-    add_finding(rows, "fault", "n3", "'n3' misses n10", "check NODE");
-    add_finding(rows, "warning", "n1", "'n1' misses n10", "check n1");
-    add_finding(rows, "warning", NULL, "One link", "Add one");
-    add_finding(rows, "warning", "n2", "'n2' misses n10", "check n2");
-    g_autofree char *grouped = cli_findings_text(rows);
-    g_assert_cmpstr(grouped, ==,
-                    "fault   'n3' misses n10\n        check n3\n"
-                    "warning 'n1' misses n10\n        check n1\n        The same applies to n2\n"
-                    "warning One link\n        Add one\n");
-}
-
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/node-lines/status", test_status);
-    g_test_add_func("/node-lines/findings", test_findings);
     return g_test_run();
 }

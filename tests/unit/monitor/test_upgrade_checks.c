@@ -1,5 +1,5 @@
 #include <string.h>
-#include "monitor/upgrade_checks.h"
+#include "monitor/checks/cluster/upgrade_checks.h"
 #include "sys/file.h"
 #include "sys/process.h"
 

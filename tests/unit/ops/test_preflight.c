@@ -521,12 +521,13 @@ test_rights(void)
     check_as(&f, &owner,
              "The cluster will lose quorum without node2\n" SUSPENDED(
                  "101") "VM 101 will migrate from node2\n");
-    consequence_add(f.prediction.consequences, "refused", 0, "reason", "VM 100 cannot leave", NULL);
-    consequence_add(f.prediction.consequences, "backup-job-fails", 0, "job", "a", "storage", "b",
-                    NULL);
+    FINDING_ADD(f.prediction.consequences, FINDING_WILL_BE_REFUSED,
+                .reason = "VM 100 cannot leave");
+    FINDING_ADD(f.prediction.consequences, FINDING_WILL_FAIL_BACKUP_JOB, .job = "a",
+                .storage = "b");
     check_as(&f, &auditor, "The action will be refused\n");
 
-    consequence_add(f.prediction.consequences, "vm-stops", 100, NULL);
+    FINDING_ADD(f.prediction.consequences, FINDING_WILL_STOP, .vmid = 100);
     g_autoptr(JsonObject) report = consequences_report(f.prediction.consequences, &owner);
     g_assert_cmpuint(json_array_get_length(q_json_array(report, "consequences")), ==, 0);
     g_assert_cmpstr(q_json_string(report, "severity", ""), ==, "warning");
@@ -537,9 +538,9 @@ test_warnings(void)
 {
     g_autoptr(JsonArray) list = json_array_new();
 
-    consequence_add(list, "vm-migrates", 99, "node", "node1", NULL);
+    FINDING_ADD(list, FINDING_WILL_MIGRATE, .vmid = 99, .node = "node1");
     for (uint32_t vmid = 100; vmid < 125; vmid++)
-        consequence_add(list, "vm-loses-backup", vmid, NULL);
+        FINDING_ADD(list, FINDING_WILL_LOSE_BACKUP, .vmid = vmid);
     g_autoptr(JsonObject) report = consequences_report(list, &root);
     JsonArray *warnings = q_json_array(report, "warnings");
 

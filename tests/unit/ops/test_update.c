@@ -2,47 +2,81 @@
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "monitor/core/finding.h"
 #include "ops/update/command.h"
 #include "ops/update/core/findings.h"
 
 /* ------------------------------------------------------------------ findings */
 
-#define ROW(check, text, more) "{\"check\":\"" check "\",\"text\":\"" text "\"" more "}"
-#define LINK(number) ROW("link-down", "Link " number " of 'n1' is down", "")
-#define LOST(node) ROW("recovery", "Lost if '" node "' fails", ",\"vmid\":100")
+#define LINK(number)                                                                               \
+    {                                                                                              \
+        FINDING_LINK_DOWN, .node = "n1", .subject = number                                         \
+    }
+#define LOST(name, ...)                                                                            \
+    {                                                                                              \
+        FINDING_STAYS_DOWN, .vmid = 100, .nodes = (const char *const[]){ name, NULL },             \
+                            .reason = name, __VA_ARGS__                                            \
+    }
+#define OFFLINE(id)                                                                                \
+    {                                                                                              \
+        FINDING_STORAGE_OFFLINE, .node = "n1", .storage = id                                       \
+    }
+#define ON_N1(kind, why)                                                                           \
+    {                                                                                              \
+        kind, .node = "n1", .reason = why                                                          \
+    }
+
+/* As the doctor lists them. @findings: up to two */
+static JsonArray *
+rows_of(const Finding *findings)
+{
+    JsonArray *rows = json_array_new();
+
+    for (int i = 0; i < 2 && findings[i].kind != 0; i++) {
+        JsonObject *row = finding_append(rows, &findings[i]);
+        g_autofree char *check = finding_check(row);
+
+        json_object_set_string_member(row, "check", check);
+    }
+    return rows;
+}
 
 static void
 test_findings(void)
 {
     /* clang-format off */
-    static const struct {
-        const char *before, *now;
+    const struct {
+        Finding before[2], now[2];
         bool in_maintenance, is_new;
+        const char *of_0_5; /* (nullable): the count of @before, as that release has stored it */
     } cases[] = {
-        { "[]",              "[" LINK("1") "]",               true,  true },
-        { "[" LINK("1") "]", "[" LINK("1") "]",               false, false },
-        { "[" LINK("1") "]", "[" LINK("1") "," LINK("2") "]", false, true },
-        { "[]",               "[" LOST("n1") "]",             true,  false },
-        { "[]",               "[" LOST("n1") "]",             false, true },
-        { "[" LOST("n1") "]", "[" LOST("n2") "]",             false, false },
-        { "[]", "[" ROW("recovery", "No LRM", ",\"node\":\"n1\"") "]", true,  true },
-        { "[]", "[" ROW("version", "Another version", "") "]",         false, false },
-        { "[" ROW("storage", "'nas1' is offline", "") "]", "[" ROW("storage", "'nas2' is offline", "") "]", false, true },
-        { "[" ROW("root-space", "'n1': 86 %", "") "]",     "[" ROW("root-space", "'n1': 87 %", "") "]",     false, false },
-        { "[" ROW("watchdog", "Not tested", "") "]",       "[" ROW("watchdog", "No part in HA", "") "]",    false, true },
-        { "[]", "[" ROW("recovery", "VM 100 cannot be recovered: its live restore is not complete", "") "]", false, false },
+        { {},             { LINK("1") },            true,  true, "{}" },
+        { { LINK("1") },  { LINK("1") },            false, false, "{\"link-down/fault/Corosync link  of node 'n1' is down\":1}" },
+        { { LINK("1") },  { LINK("1"), LINK("2") }, false, true },
+        { {},             { LOST("n1") },           true,  false, "{}" },
+        { {},             { LOST("n1") },           false, true, "{\"recovery/warning/101\":1}" },
+        { { LOST("n1") }, { LOST("n2") },           false, false, "{\"recovery/warning/100\":1}" },
+        { {}, { ON_N1(FINDING_NODE_NOT_READY, "no LRM") },   true,  true },
+        { {}, { ON_N1(FINDING_VERSION_DIFFERS, NULL) },      false, false },
+        { {}, { LOST("n1", .is_planned = true) },            false, false },
+        { { OFFLINE("nas1") },                        { OFFLINE("nas2") },                        false, true },
+        { { ON_N1(FINDING_ROOT_SPACE, "86 %") },      { ON_N1(FINDING_ROOT_SPACE, "87 %") },      false, false },
+        { { ON_N1(FINDING_WATCHDOG_UNTESTED, NULL) }, { ON_N1(FINDING_NO_WATCHDOG_NO_HA, "no") }, false, true },
     };
     /* clang-format on */
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_test_message("%s, then %s", cases[i].before, cases[i].now);
-        g_autoptr(JsonNode) before = q_json_parse(cases[i].before, -1, NULL);
-        g_autoptr(JsonNode) now = q_json_parse(cases[i].now, -1, NULL);
-        g_autoptr(JsonObject) counts = update_findings_count(q_json_rows(before));
-        g_autofree char *found =
-            update_findings_new(q_json_rows(now), counts, cases[i].in_maintenance);
+        g_test_message("case %zu", i);
+        g_autoptr(JsonArray) before = rows_of(cases[i].before), now = rows_of(cases[i].now);
+        g_autoptr(JsonObject) counts = update_findings_count(before);
+        g_autoptr(JsonObject) old = cases[i].of_0_5 != NULL
+                                        ? q_json_parse_object(cases[i].of_0_5, -1, NULL)
+                                        : json_object_ref(counts);
+        g_autofree char *found = update_findings_new(now, counts, cases[i].in_maintenance);
+        g_autofree char *found_then = update_findings_new(now, old, cases[i].in_maintenance);
 
         g_assert_cmpint(found != NULL, ==, cases[i].is_new);
+        g_assert_cmpstr(found_then, ==, found);
     }
 }
 

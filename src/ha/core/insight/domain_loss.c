@@ -16,14 +16,8 @@ typedef struct {
     JsonArray *findings;
 } Loss;
 
-/* @statement: (transfer full). Returns: the same, borrowed */
-static JsonObject *
-add_finding(Loss *loss, JsonObject *statement)
-{
-    json_object_set_string_member(statement, "domain", loss->label);
-    json_array_add_object_element(loss->findings, statement);
-    return statement;
-}
+#define ADD(loss, kind, ...)                                                                       \
+    FINDING_ADD((loss)->findings, kind, .domain = (loss)->label, __VA_ARGS__)
 
 static void
 count_nodes(Loss *loss)
@@ -61,15 +55,8 @@ check_votes(Loss *loss)
     if (g_hash_table_size(loss->world->nodes) == 1) { /* the first node of a cluster */
         return false;
     }
-    JsonObject *finding = add_finding(
-        loss, ha_statement_new(
-                  "domain-votes", "warning",
-                  "All HA VMs would stop if failure domain '%s' fails: it holds %d of %d votes%s",
-                  loss->label, loss->votes, loss->cluster_votes,
-                  is_half ? ", and the cluster has no witness" : ""));
-    json_object_set_int_member(finding, "votes", loss->votes);
-    json_object_set_int_member(finding, "cluster-votes", loss->cluster_votes);
-    json_object_set_string_member(finding, "cause", is_half ? "no-witness" : "majority");
+    ADD(loss, FINDING_DOMAIN_VOTES, .votes = loss->votes, .cluster_votes = loss->cluster_votes,
+        .cause = is_half ? "no-witness" : "majority");
     return false;
 }
 
@@ -77,37 +64,14 @@ static void
 report_no_quorum(Loss *loss)
 {
     g_autofree char *why = NULL;
-    guint offline = loss->offline_outside->len;
 
     ha_trial_keeps_quorum(loss->world, (const char *const *)loss->nodes, &why);
-    if (why == NULL && offline > 0) {
-        g_ptr_array_add(loss->offline_outside, NULL);
-        g_autofree char *list =
-            ha_statement_list((const char *const *)loss->offline_outside->pdata);
-        why = g_strdup_printf(offline == 1 ? "%s is offline" : "%s are offline", list);
-    }
-    add_finding(loss,
-                ha_statement_new("domain-quorum", "warning",
-                                 "All HA VMs would stop if failure domain '%s' fails now: %s",
-                                 loss->label, why != NULL ? why : "no majority would remain"));
+    g_ptr_array_add(loss->offline_outside, NULL);
+    ADD(loss, FINDING_DOMAIN_QUORUM, .reason = why,
+        .nodes = (const char *const *)loss->offline_outside->pdata);
 }
 
 /* ------------------------------------------------------------------ VMs */
-
-JsonObject *
-ha_domain_no_replica(uint32_t vmid, const char *domain)
-{
-    JsonObject *statement = ha_statement_new("domain-no-replica", "warning",
-                                             "VM %u would not restart if failure domain '%s' "
-                                             "fails: it has no replica outside that domain",
-                                             vmid, domain);
-    g_autofree char *command = g_strdup_printf("ha-manager protect %u", vmid);
-
-    json_object_set_int_member(statement, "vmid", vmid);
-    json_object_set_string_member(statement, "domain", domain);
-    json_object_set_string_member(statement, "command", command);
-    return statement;
-}
 
 static bool
 has_replica_outside(const Loss *loss, const HaConfig *config)
@@ -134,7 +98,7 @@ check_replicas(Loss *loss)
         if (!config->unmanaged && config->state == HA_REQUEST_STARTED && config->copies != NULL
             && g_strcmp0(ha_domain_of(loss->world, config->node), loss->label) == 0
             && !has_replica_outside(loss, config)) {
-            add_finding(loss, ha_domain_no_replica(ha_sid_vmid(config->sid), loss->label));
+            ADD(loss, FINDING_DOMAIN_NO_REPLICA, .vmid = ha_sid_vmid(config->sid));
             g_hash_table_add(loss->named, config->sid);
         }
     }
@@ -154,14 +118,9 @@ report_unplaced(Loss *loss, JsonArray *rows)
             || g_strcmp0(ha_domain_of(loss->world, service->node), loss->label) != 0) {
             continue;
         }
-        JsonObject *finding = add_finding(
-            loss, ha_statement_new("domain-vm-down", "warning",
-                                   "VM %u would not restart if failure domain '%s' fails: %s",
-                                   ha_sid_vmid(sid), loss->label, reason));
-        json_object_set_int_member(finding, "vmid", ha_sid_vmid(sid));
-        json_object_set_string_member(finding, "cause", q_json_string(why, "cause", ""));
-        json_object_set_string_member(finding, "reason", reason);
-        q_json_set_optional(finding, "command", q_json_string(why, "command", NULL));
+        ADD(loss, FINDING_DOMAIN_VM_DOWN, .vmid = ha_sid_vmid(sid), .reason = reason,
+            .cause = q_json_string(why, "cause", ""),
+            .command = q_json_string(why, "command", NULL));
     }
 }
 
@@ -173,17 +132,12 @@ report_costs(Loss *loss, JsonObject *answer)
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         g_autofree char *text = ha_outcome_overcommit_text(row);
-        JsonObject *finding = add_finding(
-            loss, ha_statement_new("domain-overcommit", "warning",
-                                   "Memory would be overcommitted if failure domain '%s' fails: %s",
-                                   loss->label, text));
 
-        json_object_set_string_member(finding, "node", q_json_string(row, "node", ""));
+        ADD(loss, FINDING_DOMAIN_OVERCOMMIT, .node = q_json_string(row, "node", ""),
+            .reason = text);
     }
     if (json_object_has_member(answer, "warning")) {
-        add_finding(loss, ha_statement_new("domain-suspends", "warning",
-                                           "If failure domain '%s' fails, %s", loss->label,
-                                           q_json_string(answer, "warning", "")));
+        ADD(loss, FINDING_DOMAIN_SUSPENDS, .reason = q_json_string(answer, "warning", ""));
     }
 }
 

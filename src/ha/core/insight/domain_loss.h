@@ -21,6 +21,3 @@
  *     domain-suspends    the VMs of the other domains are suspended meanwhile
  */
 JsonArray *ha_domain_losses(const HaWorld *world, const HaTiming *timing);
-
-/** ha_domain_no_replica: (transfer full): such a statement, for a VM that no trial covers */
-JsonObject *ha_domain_no_replica(uint32_t vmid, const char *domain);

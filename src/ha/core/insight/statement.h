@@ -1,17 +1,5 @@
 #pragma once
-#include "base/json.h"
-
-/*
- * A statement is a finding, a prediction or a consequence as data, with the sentence that is made
- * from it:
- *
- *   kind      a stable identifier, such as "vm-stays-down"
- *   severity  "fault", "warning", "unknown" or "info"
- *   text      one sentence without a final period: first what it means for the VM, then why
- *   command   (optional): the command that ends it
- *
- * and flat facts such as vmid, node, nodes and cause. docs/guide/verdict.md lists the kinds.
- */
+#include "monitor/core/finding.h"
 
 /* Why a VM stays down after a failure. */
 typedef enum {
@@ -34,10 +22,6 @@ typedef enum {
     HA_DOWN_RULES,
 } HaDownCause;
 
-/** ha_statement_new: (transfer full): with kind, severity and text; the caller adds the facts */
-JsonObject *ha_statement_new(const char *kind, const char *severity, const char *format, ...)
-    G_GNUC_PRINTF(3, 4);
-
 /** ha_statement_list: (transfer full): "a", "a and b", "a, b and c" */
 char *ha_statement_list(const char *const *words);
 
@@ -46,12 +30,9 @@ char *ha_statement_list(const char *const *words);
  * @nodes: (nullable): the nodes that fail
  * @why: (nullable): the clause of ha_outcome_why_down(), for a cause that has no fixed wording
  *
- * Returns: (transfer full): kind "vm-stays-down", with vmid, nodes, cause (such as "local-disk")
- *   and reason, which is the clause after the colon of "VM 102 would not restart if node1 fails:
- *   its disk is only on that node"
+ * Returns: (transfer full): a finding "vm-stays-down", with vmid, nodes, cause (such as
+ * "local-disk") and reason, which is the clause after the colon of "VM 102 would not restart if
+ * node1 fails: its disk is only on that node"
  */
 JsonObject *ha_statement_stays_down(uint32_t vmid, const char *const *nodes, HaDownCause cause,
                                     const char *why);
-
-/** ha_statement_line: (transfer full): for a terminal: "TEXT." or "TEXT. Run: COMMAND" */
-char *ha_statement_line(JsonObject *statement);

@@ -1,5 +1,5 @@
 # The lowest layer declares what all of them share.
-ha_core_deps = [base_dep, operation_core_dep, cc.find_library('m')]
+ha_core_deps = [base_dep, monitor_core_dep, operation_core_dep, cc.find_library('m')]
 ha_core_layers = []
 
 ha_core_layers += static_library('ha-core-model',

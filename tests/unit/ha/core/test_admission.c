@@ -142,7 +142,7 @@ test_disks(void)
     JsonArray *losses = q_json_array(q_json_object(one_disk, "one"), "losses");
     JsonArray *unplaced = q_json_array(json_array_get_object_element(losses, 0), "unplaced");
     JsonObject *statement = q_json_object(json_array_get_object_element(unplaced, 0), "statement");
-    g_autofree char *line = ha_statement_line(statement);
+    g_autofree char *line = finding_line(statement);
     g_assert_cmpstr(q_json_string(statement, "cause", ""), ==, "local-disk");
     g_assert_cmpstr(line, ==,
                     "VM 100 would not restart if node1 fails: its disk is only on that node. "

@@ -1,0 +1,105 @@
+#include "base/node_condition.h"
+#include "ha/core/model/readiness.h"
+#include "monitor/checks/table.h"
+
+constexpr int WAIT_MS = 2000;
+
+#define STATISTICS_KEY "node-capacity"
+
+/* Status keys that the daemons renew. Without quorate-cfsd, the others cannot report. */
+/* clang-format off */
+static const struct {
+    const char *daemon, *key;
+    FindingKind kind;
+    int stale_ms;
+} reports[] = {
+    { "quorate-cfsd",   HA_READY_CFSD_KEY, FINDING_STALE_NODE,   HA_READY_STALE_MS },
+    { "quorate-schedd", STATISTICS_KEY,    FINDING_STALE_CHECKS, HA_STATISTICS_STALE_MS },
+    { "quorate-lrmd",   HA_READY_LRM_KEY,  FINDING_STALE_HA,     HA_READY_STALE_MS },
+    { "quorate-crmd",   HA_READY_CRM_KEY,  FINDING_STALE_HA,     HA_READY_STALE_MS },
+};
+/* clang-format on */
+
+/* Returns: -1 if the node has no such key */
+static int64_t
+report_age_ms(CfsClient *cfs, const char *node, const char *key)
+{
+    JsonObject *arguments = q_json_with_string("node", node);
+
+    json_object_set_string_member(arguments, "key", key);
+    g_autoptr(JsonObject) response =
+        cfs_client_call(cfs, "status.get", arguments, WAIT_MS, nullptr);
+    return response != nullptr ? q_json_int(response, "age_ms", 0) : -1;
+}
+
+static void
+add_stale(Survey *survey, FindingKind kind, const char *node, const char *daemon, int64_t age_ms)
+{
+    FOUND(survey, kind, .node = node, .daemon = daemon,
+          .age_s = age_ms < 0 ? 0 : MAX(age_ms / 1000, 1));
+}
+
+/* A daemon that exits leaves a fault in its key, which the recovery plan reports.
+ * Returns: whether a report is stale */
+static bool
+check_daemons(Survey *survey, const char *node)
+{
+    bool is_stale = false;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(reports) && !(is_stale && i == 1); i++) {
+        int64_t age_ms = report_age_ms(survey->cfs, node, reports[i].key);
+
+        if (age_ms < 0 || age_ms > reports[i].stale_ms) {
+            add_stale(survey, reports[i].kind, node, reports[i].daemon, age_ms);
+            is_stale = true;
+        }
+    }
+    return is_stale;
+}
+
+static bool
+is_unchecked(const Survey *survey, const char *area, const char *node)
+{
+    g_autofree char *prefix = g_strdup_printf("%s/%s/", area, node);
+
+    for (guint i = 0; i < survey->unknown->len; i++) {
+        if (g_str_has_prefix(survey->unknown->pdata[i], prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The age is that of the node's last statistics: quorate-schedd reports all of these. */
+static void
+add_unchecked(Survey *survey, FindingKind kind, const char *node)
+{
+    add_stale(survey, kind, node, "quorate-schedd",
+              report_age_ms(survey->cfs, node, STATISTICS_KEY));
+}
+
+void
+check_reports(Survey *survey)
+{
+    guint online = 0;
+
+    MONITOR_EACH_NODE (survey->cluster, node) {
+        online += node->online;
+    }
+    MONITOR_EACH_NODE (survey->cluster, node) {
+        if (!node->online || check_daemons(survey, node->name)) {
+            continue;
+        }
+        g_autofree char *checks =
+            cfs_status_get(survey->cfs, node->name, NODE_HOST_CHECKS_KEY, nullptr);
+        if (g_strcmp0(checks, NODE_HOST_CHECKS_STOPPED) == 0) {
+            add_unchecked(survey, FINDING_STALE_DISKS, node->name);
+        }
+        if (is_unchecked(survey, "storage", node->name)) {
+            add_unchecked(survey, FINDING_STALE_STORAGES, node->name);
+        }
+        if (online > 1 && is_unchecked(survey, "link", node->name)) {
+            add_unchecked(survey, FINDING_STALE_LINKS, node->name);
+        }
+    }
+}
