@@ -409,8 +409,9 @@ predict_no_return(const Prediction *prediction, HaView *view, const char *sid, c
                       ? g_strdup("HA is disarmed")
                       : g_strdup_printf("%s: %s", home, verdict->text);
     }
-    consequence_add(prediction->consequences, "vm-stays", ha_sid_vmid(sid), "node", service->node,
-                    "cause", fails_back ? "no-return" : "failback", "reason", why, NULL);
+    FINDING_ADD(prediction->consequences, FINDING_WILL_STAY, .vmid = ha_sid_vmid(sid),
+                .node = service->node, .cause = fails_back ? "no-return" : "failback",
+                .reason = why);
 }
 
 /* As evacuation_return(). A VM that was migrated by hand meanwhile stays. */
@@ -422,8 +423,8 @@ predict_evacuated_return(const Prediction *prediction, const HaConfig *config, c
     const char *target = evacuated != NULL ? q_json_string(evacuated, vmid, NULL) : NULL;
 
     if (target != NULL && g_strcmp0(config->node, target) == 0)
-        consequence_add(prediction->consequences, "vm-migrates", ha_sid_vmid(config->sid), "node",
-                        target, "target", home, NULL);
+        FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE,
+                    .vmid = ha_sid_vmid(config->sid), .node = target, .target = home);
 }
 
 void
@@ -449,8 +450,8 @@ predict_maintenance_end(const Prediction *prediction, const char *node, JsonObje
         else if (prediction_runs_on(prediction, sid) == NULL)
             continue;
         else if (strcmp(old->node, new->node) != 0)
-            consequence_add(prediction->consequences, "vm-migrates", ha_sid_vmid(sid), "node",
-                            old->node, "target", new->node, NULL);
+            FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE, .vmid = ha_sid_vmid(sid),
+                        .node = old->node, .target = new->node);
         else if (g_strcmp0(old->maintenance_node, node) == 0 && strcmp(new->node, node) != 0)
             predict_no_return(prediction, view, sid, node);
     }
