@@ -6,7 +6,7 @@ folders = [
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core', 'storage/restic/core',
   'ops/shutdown/core', 'ops/update/core', 'ops/keys/core',
-  'activity/core', 'needs', 'preflight', 'setup', 'sim',
+  'activity/views', 'needs', 'preflight', 'setup', 'sim',
   'sys',
   'lab',
   'history/core', 'history/store',

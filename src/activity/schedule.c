@@ -1,6 +1,6 @@
 #include "activity/schedule.h"
 #include <inttypes.h>
-#include "activity/core/summary.h"
+#include "activity/views/summary.h"
 #include "base/sorted.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/queries.h"

@@ -1,6 +1,6 @@
 #include "cli/activity.h"
 #include <stdio.h>
-#include "activity/core/text.h"
+#include "activity/views/text.h"
 
 int
 cli_show_events(const CliCall *call, JsonNode *answer)

@@ -1,5 +1,5 @@
 #pragma once
-#include "activity/core/records.h"
+#include "activity/views/records.h"
 #include "api/method.h"
 
 /**

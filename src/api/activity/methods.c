@@ -1,8 +1,8 @@
 #include "api/activity/methods.h"
 #include <inttypes.h>
-#include "activity/core/events.h"
-#include "activity/core/summary.h"
-#include "activity/core/text.h"
+#include "activity/views/events.h"
+#include "activity/views/summary.h"
+#include "activity/views/text.h"
 #include "activity/schedule.h"
 #include "api/activity/fetch.h"
 #include "api/revisions/methods.h"

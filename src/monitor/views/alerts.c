@@ -1,5 +1,6 @@
 #include "monitor/views/alerts.h"
 #include <string.h>
+#include "activity/absence.h"
 #include "monitor/core/sentence.h"
 
 static void
@@ -32,6 +33,9 @@ event_new(const Survey *survey, JsonObject *finding, const FindingRow *row)
 
     set_fields(event, "kind={kind} vmid={vmid}", finding);
     set_fields(event, row->alert.fields ?: "", finding);
+    if (finding_kind(row) == FINDING_NODE_DOWN) {
+        activity_describe_absence(survey->cfs, q_json_string(finding, "node", ""), event->fields);
+    }
     return event;
 }
 

@@ -1,8 +1,8 @@
 #include <string.h>
-#include "activity/core/events.h"
-#include "activity/core/outages.h"
-#include "activity/core/summary.h"
-#include "activity/core/text.h"
+#include "activity/views/events.h"
+#include "activity/views/outages.h"
+#include "activity/views/summary.h"
+#include "activity/views/text.h"
 #include "notify/core/ledger.h"
 
 constexpr int64_t SINCE_S = 1000;

@@ -1,7 +1,7 @@
-#include "activity/core/text.h"
+#include "activity/views/text.h"
 #include <inttypes.h>
 #include <string.h>
-#include "activity/core/records.h"
+#include "activity/views/records.h"
 #include "backup/core/progress.h"
 #include "base/plural.h"
 #include "base/shorten.h"

@@ -1,5 +1,5 @@
-#include "activity/core/summary.h"
-#include "activity/core/outages.h"
+#include "activity/views/summary.h"
+#include "activity/views/outages.h"
 #include "base/section_config.h"
 
 static void

@@ -1,4 +1,4 @@
-#include "activity/core/records.h"
+#include "activity/views/records.h"
 #include <string.h>
 #include "base/property_string.h"
 #include "notify/core/ledger.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "activity/core/records.h"
+#include "activity/views/records.h"
 
 #define ACTIVITY_SUMMARY_TYPE "summary" /* of its notification, and of the task that sends it */
 

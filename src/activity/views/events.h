@@ -1,5 +1,5 @@
 #pragma once
-#include "activity/core/records.h"
+#include "activity/views/records.h"
 
 typedef struct {
     uint32_t vmid;    /* 0: all. The revisions are not filtered by it. */

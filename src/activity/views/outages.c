@@ -1,4 +1,4 @@
-#include "activity/core/outages.h"
+#include "activity/views/outages.h"
 #include "base/property_string.h"
 #include "base/section_config.h"
 #include "ha/core/insight/timeline.h"

@@ -1,4 +1,4 @@
-#include "activity/core/events.h"
+#include "activity/views/events.h"
 #include <inttypes.h>
 #include "base/section_config.h"
 #include "ha/core/insight/event_sentence.h"
