@@ -40,18 +40,6 @@ journey('reboot and maintenance', async (it) => {
     await cancel(it);
 });
 
-journey('the end of a maintenance', async (it) => {
-    run('ha-manager crm-command node-maintenance enable node1');
-    await eventually('VM 100 has left', () => run('ha-manager status').includes('vm:100 (node2, started)'));
-    run('ha-manager set vm:100 --failback 0');
-    await press(it, 'End maintenance');
-    await shows(it, 'no-failback', /db stays on node2: its failback is off/);
-    run('ha-manager set vm:100 --failback 1');
-    await shows(it, 'return', /db: node2 → node1/);
-    await dialog(it).getByRole('button', { name: 'End', exact: true }).click();
-    await eventually('VM 100 is protected again', () => run('pvecm preflight reboot node2').includes('if node1 fails'));
-});
-
 journey('removing a storage or a job', async (it) => {
     await go(it, '/dc/storage');
     await press(it, 'Remove tank');
@@ -92,6 +80,19 @@ journey('a rule, an update, a revert and leaving', async (it) => {
     await shows(it, 'leave', /db will be left on node1/);
     assert.equal(await it.locator('.caution').count(), 0, 'a dry run raises no banner');
     await cancel(it);
+});
+
+journey('the end of a maintenance', async (it) => {
+    run('ha-manager crm-command node-maintenance enable node1');
+    await eventually('VM 100 has left', () => run('ha-manager status').includes('vm:100 (node2, started)'));
+    run('ha-manager set vm:100 --failback 0');
+    await go(it, '/node/node1');
+    await press(it, 'End maintenance');
+    await shows(it, 'no-failback', /db stays on node2: its failback is off/);
+    run('ha-manager set vm:100 --failback 1');
+    await shows(it, 'return', /db: node2 → node1/);
+    await dialog(it).getByRole('button', { name: 'End', exact: true }).click();
+    await eventually('VM 100 is protected again', () => run('pvecm preflight reboot node2').includes('if node1 fails'));
 });
 
 journey('what-if is green only while it is current, and every running VM would run again', async (it) => {
