@@ -224,11 +224,8 @@ bind_splice(Binding *binding, const ApiParam *param)
             g_hash_table_insert(values, g_strdup(name), g_steal_pointer(&text));
         }
     }
-    for (size_t n = 0;; n++) {
-        ApiParam row = { 0 };
-        if (!param->splice->describe(n, &row)) {
-            break;
-        }
+    ApiParam row;
+    for (size_t n = 0; api_param_row(param, n, &row); n++) {
         const char *name = api_param_name(&row);
         if (row.kind != API_FAMILY && !row.optional && row.def == NULL
             && !g_hash_table_contains(binding->args->given, name)) {

@@ -2,7 +2,7 @@
 #include <gio/gio.h>
 #include <stddef.h>
 #include "base/json.h"
-#include "base/property_string.h"
+#include "base/key.h"
 #include "api/stream.h"
 #include "cfs/client/client.h"
 #include "ops/ops.h"
@@ -90,7 +90,8 @@ struct ApiSplice {
     /** describe: fills @param (field = the key's name, kind, doc, …) for the key number @n, static
      *  strings. Returns: false if there are no more. */
     bool (*describe)(size_t n, ApiParam *param);
-    ApiCheck check; /* (nullable) for every key given, with its full name ("net0") */
+    ApiCheck check;   /* (nullable) for every key given, with its full name ("net0") */
+    const QKey *keys; /* instead of .describe */
 };
 
 /* The C type that a kind needs; a field of another type does not compile. */

@@ -95,6 +95,51 @@ spliced_family(const ApiParam *row, char **bare)
     return true;
 }
 
+static bool
+describe_key(const QKey *key, size_t n, ApiParam *row)
+{
+    static const ApiKind key_kinds[] = {
+        [Q_KEY_STRING] = API_STRING, [Q_KEY_BOOL] = API_BOOLEAN, [Q_KEY_INT] = API_INTEGER,
+        [Q_KEY_NUMBER] = API_NUMBER, [Q_KEY_ENUM] = API_ENUM,    [Q_KEY_TEXT] = API_TEXT,
+        [Q_KEY_LIST] = API_LIST,     [Q_KEY_SET] = API_LIST,     [Q_KEY_LINES] = API_NULL,
+    };
+
+    while (key->name != NULL && (key->doc == NULL || n-- > 0)) {
+        key++;
+    }
+    bool is_plain_list = key_kinds[key->kind] == API_LIST && key->format == NULL;
+    *row = (ApiParam){
+        .field = key->name,
+        .doc = key->doc,
+        .kind = is_plain_list ? API_STRING : key_kinds[key->kind],
+        .optional = true,
+        .def = key->standard,
+        .has_min = key->has_min,
+        .has_max = key->max != 0,
+        .min = key->min,
+        .max = key->max,
+        .max_length = key->max_length,
+        .pattern = key->pattern,
+        .values = key->values,
+        .words = key->words,
+        .format = is_plain_list ? "string-list" : key->format,
+        .doc_type = key->doc_type,
+        .secret = key->secret,
+        .properties = key->properties,
+        .since = key->since,
+        .new_values = key->new_values,
+        .check = key->check,
+    };
+    return key->name != NULL;
+}
+
+static bool
+splice_row(const ApiSplice *splice, size_t n, ApiParam *row)
+{
+    *row = (ApiParam){ 0 };
+    return splice->keys != NULL ? describe_key(splice->keys, n, row) : splice->describe(n, row);
+}
+
 bool
 api_param_row(const ApiParam *param, size_t n, ApiParam *row)
 {
@@ -102,17 +147,16 @@ api_param_row(const ApiParam *param, size_t n, ApiParam *row)
         *row = *param;
         return n == 0;
     }
-    *row = (ApiParam){ 0 };
-    return param->splice->describe(n, row);
+    return splice_row(param->splice, n, row);
 }
 
 bool
 api_splice_takes(const ApiSplice *splice, const char *name, ApiParam *found)
 {
     for (size_t n = 0;; n++) {
-        ApiParam row = { 0 };
+        ApiParam row;
         g_autofree char *bare = NULL;
-        if (!splice->describe(n, &row)) {
+        if (!splice_row(splice, n, &row)) {
             return false;
         }
         bool fits = spliced_family(&row, &bare) ? family_index(&row, bare, name) >= 0

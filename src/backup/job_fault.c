@@ -15,12 +15,9 @@
 char *
 backup_job_fault(const QSection *job)
 {
-    g_autoptr(GString) known = g_string_new("schedule node " BACKUP_CONFIG_KEYS);
+    g_autofree char *known = q_key_names(backup_options, "schedule node " BACKUP_CONFIG_KEYS);
 
-    for (const BackupOption *option = backup_options; option->name != nullptr; option++) {
-        g_string_append_printf(known, " %s", option->name);
-    }
-    return q_section_fault(job, &(QSectionKeys){ known->str, "enabled", HARMLESS_KEYS });
+    return q_section_fault(job, &(QSectionKeys){ known, "enabled", HARMLESS_KEYS });
 }
 
 int

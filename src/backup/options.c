@@ -7,46 +7,45 @@
 #include "sys/file.h"
 #include "sys/text_file.h"
 
-#define FROM(n) .has_min = true, .min = (n)
 #define NO_EFFECT "Accepted for compatibility; has no effect."
 
 enum { DEFAULTS_MAX_BYTES = 1024 * 1024, THREADS_MAX = 200 };
 
 /* clang-format off */
-const BackupOption backup_options[] = {
-    { "all",            BACKUP_BOOL, "0", .doc = "Back up all VMs." },
-    { "bwlimit",        BACKUP_INT,  "0", FROM(0), .doc = "Limit for reading the disks, in KiB/s; 0: none." },
-    { "compress",       BACKUP_TEXT, "0", .words = "0 1 gzip lzo zstd", .doc = "Compression. Every value except 0 writes zstd." },
-    { "dumpdir",        BACKUP_TEXT, .format = "pve-storage-path", .doc = "Write to this directory instead of a storage." },
-    { "exclude",        BACKUP_TEXT, .format = "pve-vmid-list", .doc = "Back up all VMs except these." },
-    { "fleecing",       BACKUP_TEXT, .doc = "storage=ID: keep the blocks that a running VM overwrites on this file storage." },
-    { "ionice",         BACKUP_INT,  "7", FROM(0), .max = 8, .doc = "I/O priority; 8: idle." },
-    { "lockwait",       BACKUP_INT,  "180", FROM(0), .doc = "Minutes to wait for another backup task on the node." },
-    { "mailnotification", BACKUP_TEXT, "always", .words = "always failure", .doc = "When to send mail to mailto." },
-    { "mailto",         BACKUP_TEXT, .doc = "Addresses or users that get the result by sendmail, instead of the notification targets." },
-    { "maxfiles",       BACKUP_INT,  FROM(1), .doc = "The same as prune-backups keep-last=N." },
-    { "mode",           BACKUP_TEXT, "snapshot", .words = "snapshot suspend stop", .doc = "snapshot: no interruption; suspend: pause the VM for the capture; stop: shut it down and start it again." },
-    { "notes-template", BACKUP_TEXT, .max_length = 1024, .doc = "Notes for each archive, with {{cluster}}, {{guestname}}, {{node}}, {{vmid}}, \\n and \\\\." },
-    { "notification-mode", BACKUP_TEXT, "auto", .words = "auto legacy-sendmail notification-system", .doc = "How to report the result; auto: by sendmail if mailto is set." },
-    { "pbs-change-detection-mode", BACKUP_TEXT, .words = "legacy data metadata", .doc = NO_EFFECT },
-    { "performance",    BACKUP_TEXT, .doc = NO_EFFECT },
-    { "pigz",           BACKUP_INT,  "0", .doc = NO_EFFECT },
-    { "pool",           BACKUP_TEXT, .doc = "Back up the VMs of this pool." },
-    { "protected",      BACKUP_BOOL, .doc = "Protect the archives from deletion and pruning." },
-    { "prune-backups",  BACKUP_TEXT, "keep-all=1", .format = "prune-backups", .doc = "Retention, instead of the storage's: keep-last=N,keep-daily=N and so on." },
-    { "quiet",          BACKUP_BOOL, "0", .doc = "The command prints errors only." },
-    { "rehearse",       BACKUP_BOOL, "0", .doc = "Boot each new backup as a temporary VM, whose guest agent must respond (restic only)." },
-    { "remove",         BACKUP_BOOL, "1", .doc = "Prune older archives of the VM after a successful backup." },
-    { "script",         BACKUP_TEXT, .doc = "Hook script, by its absolute path (root@pam only)." },
-    { "stdexcludes",    BACKUP_BOOL, "1", .doc = NO_EFFECT },
-    { "stop",           BACKUP_BOOL, "0", .doc = "First cancel the backup task that is running on the node." },
-    { "stopwait",       BACKUP_INT,  "10", FROM(0), .doc = "Minutes to wait for a VM to shut down in stop mode." },
-    { "storage",        BACKUP_TEXT, .format = "pve-storage-id", .doc = "Storage for the archives; default: local." },
-    { "sync-to",        BACKUP_TEXT, .format = "pve-storage-id", .doc = "Copy each VM's backups to this storage afterwards (restic only)." },
-    { "tmpdir",         BACKUP_TEXT, .doc = NO_EFFECT },
-    { "verify",         BACKUP_BOOL, "0", .doc = "Verify each VM's repository afterwards (restic only)." },
-    { "vmid",           BACKUP_TEXT, .format = "pve-vmid-list", .doc = "The VMs to back up." },
-    { "zstd",           BACKUP_INT,  "1", .doc = "Compression threads; 0: half of the CPUs." },
+const QKey backup_options[] = {
+    { "all",            Q_KEY_BOOL,   .standard = "0", .doc = "Back up all VMs." },
+    { "bwlimit",        Q_KEY_INT,    .standard = "0", Q_MIN(0), .doc = "Limit for reading the disks, in KiB/s; 0: none." },
+    { "compress",       Q_KEY_STRING, .standard = "0", .words = "0 1 gzip lzo zstd", .doc = "Compression. Every value except 0 writes zstd." },
+    { "dumpdir",        Q_KEY_STRING, .format = "pve-storage-path", .doc = "Write to this directory instead of a storage." },
+    { "exclude",        Q_KEY_LIST,   .format = "pve-vmid-list", .doc = "Back up all VMs except these." },
+    { "fleecing",       Q_KEY_STRING, .doc = "storage=ID: keep the blocks that a running VM overwrites on this file storage." },
+    { "ionice",         Q_KEY_INT,    .standard = "7", Q_MIN(0), .max = 8, .doc = "I/O priority; 8: idle." },
+    { "lockwait",       Q_KEY_INT,    .standard = "180", Q_MIN(0), .doc = "Minutes to wait for another backup task on the node." },
+    { "mailnotification", Q_KEY_STRING, .standard = "always", .words = "always failure", .doc = "When to send mail to mailto." },
+    { "mailto",         Q_KEY_STRING, .doc = "Addresses or users that get the result by sendmail, instead of the notification targets." },
+    { "maxfiles",       Q_KEY_INT,    Q_MIN(1), .doc = "The same as prune-backups keep-last=N." },
+    { "mode",           Q_KEY_STRING, .standard = "snapshot", .words = "snapshot suspend stop", .doc = "snapshot: no interruption; suspend: pause the VM for the capture; stop: shut it down and start it again." },
+    { "notes-template", Q_KEY_STRING, .max_length = 1024, .doc = "Notes for each archive, with {{cluster}}, {{guestname}}, {{node}}, {{vmid}}, \\n and \\\\." },
+    { "notification-mode", Q_KEY_STRING, .standard = "auto", .words = "auto legacy-sendmail notification-system", .doc = "How to report the result; auto: by sendmail if mailto is set." },
+    { "pbs-change-detection-mode", Q_KEY_STRING, .words = "legacy data metadata", .doc = NO_EFFECT },
+    { "performance",    Q_KEY_STRING, .doc = NO_EFFECT },
+    { "pigz",           Q_KEY_INT,    .standard = "0", .doc = NO_EFFECT },
+    { "pool",           Q_KEY_STRING, .doc = "Back up the VMs of this pool." },
+    { "protected",      Q_KEY_BOOL,   .doc = "Protect the archives from deletion and pruning." },
+    { "prune-backups",  Q_KEY_STRING, .standard = "keep-all=1", .format = "prune-backups", .doc = "Retention, instead of the storage's: keep-last=N,keep-daily=N and so on." },
+    { "quiet",          Q_KEY_BOOL,   .standard = "0", .doc = "The command prints errors only." },
+    { "rehearse",       Q_KEY_BOOL,   .standard = "0", .doc = "Boot each new backup as a temporary VM, whose guest agent must respond (restic only)." },
+    { "remove",         Q_KEY_BOOL,   .standard = "1", .doc = "Prune older archives of the VM after a successful backup." },
+    { "script",         Q_KEY_STRING, .doc = "Hook script, by its absolute path (root@pam only)." },
+    { "stdexcludes",    Q_KEY_BOOL,   .standard = "1", .doc = NO_EFFECT },
+    { "stop",           Q_KEY_BOOL,   .standard = "0", .doc = "First cancel the backup task that is running on the node." },
+    { "stopwait",       Q_KEY_INT,    .standard = "10", Q_MIN(0), .doc = "Minutes to wait for a VM to shut down in stop mode." },
+    { "storage",        Q_KEY_STRING, .format = "pve-storage-id", .doc = "Storage for the archives; default: local." },
+    { "sync-to",        Q_KEY_STRING, .format = "pve-storage-id", .doc = "Copy each VM's backups to this storage afterwards (restic only)." },
+    { "tmpdir",         Q_KEY_STRING, .doc = NO_EFFECT },
+    { "verify",         Q_KEY_BOOL,   .standard = "0", .doc = "Verify each VM's repository afterwards (restic only)." },
+    { "vmid",           Q_KEY_LIST,   .format = "pve-vmid-list", .doc = "The VMs to back up." },
+    { "zstd",           Q_KEY_INT,    .standard = "1", .doc = "Compression threads; 0: half of the CPUs." },
     { NULL },
 };
 
@@ -63,15 +62,10 @@ const QPropertyRow backup_performance_rows[] = {
 };
 /* clang-format on */
 
-const BackupOption *
+const QKey *
 backup_option_find(const char *name)
 {
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
-        if (strcmp(option->name, name) == 0) {
-            return option;
-        }
-    }
-    return NULL;
+    return q_key_find(backup_options, NULL, name);
 }
 
 /* ------------------------------------------------------------------ notes */
@@ -183,42 +177,22 @@ check_text(const char *name, const char *value, GError **error)
            || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a storage ID", value);
 }
 
-static bool
-check_integer(const BackupOption *option, const char *value, GError **error)
-{
-    int max = strcmp(option->name, "zstd") == 0 ? THREADS_MAX
-              : option->max != 0                ? option->max
-                                                : G_MAXINT;
-
-    return g_ascii_string_to_signed(value, 10, option->min, max, NULL, NULL)
-           || q_set_error(error, Q_ERROR_INVALID, "must be a number from %d to %d", option->min,
-                          max);
-}
-
 bool
-backup_option_check(const BackupOption *option, const char *value, GError **error)
+backup_option_check(const QKey *option, const char *value, GError **error)
 {
-    bool flag;
+    static const QKey threads = { .kind = Q_KEY_INT, .max = THREADS_MAX };
 
     if (strpbrk(value, "\r\n") != NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "must be one line");
     }
-    if (option->type == BACKUP_BOOL) {
-        return q_parse_bool(value, &flag) || q_set_error(error, Q_ERROR_INVALID, "must be 0 or 1");
-    }
-    if (option->type == BACKUP_INT) {
-        return check_integer(option, value, error);
-    }
-    if (option->words != NULL && !q_is_word_of(option->words, value)) {
-        return q_set_error(error, Q_ERROR_INVALID, "must be one of: %s", option->words);
-    }
-    return check_text(option->name, value, error);
+    return q_key_check(strcmp(option->name, "zstd") == 0 ? &threads : option, value, error)
+           && check_text(option->name, value, error);
 }
 
 bool
 backup_options_check(GHashTable *options, GError **error)
 {
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
+    for (const QKey *option = backup_options; option->name != NULL; option++) {
         const char *value = g_hash_table_lookup(options, option->name);
 
         if (value != NULL && !backup_option_check(option, value, error)) {
@@ -246,7 +220,7 @@ static bool
 parse_default(GHashTable *defaults, char *line, GError **error)
 {
     const char *value = q_text_option_split(line);
-    const BackupOption *option = value != NULL ? backup_option_find(line) : NULL;
+    const QKey *option = value != NULL ? backup_option_find(line) : NULL;
 
     if (value != NULL && strcmp(line, "exclude-path") == 0) {
         return true; /* for containers */
@@ -353,7 +327,7 @@ const char *
 backup_option(GHashTable *options, const char *name)
 {
     const char *value = g_hash_table_lookup(options, name);
-    const BackupOption *option = backup_option_find(name);
+    const QKey *option = backup_option_find(name);
 
     return value != NULL || option == NULL ? value : option->standard;
 }

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/property_string.h"
+#include "base/key.h"
 
 /*
  * The options of vzdump, which backup jobs and /etc/vzdump.conf share. A set of options is a hash
@@ -8,29 +8,13 @@
 
 #define BACKUP_DEFAULTS_FILE "/etc/vzdump.conf"
 
-typedef enum { BACKUP_TEXT, BACKUP_BOOL, BACKUP_INT } BackupOptionType;
-
-typedef struct {
-    const char *name; /* NULL ends the table */
-    BackupOptionType type;
-    const char *standard; /* (nullable): the default */
-    const char *words;    /* (nullable): the allowed values, separated by blanks */
-    const char *format;   /* (nullable): of api/format.h */
-    bool has_min;
-    int min, max; /* @max 0: none */
-    unsigned max_length;
-    const char *doc;
-    int since; /* the cluster version that it needs; 0: none */
-} BackupOption;
-
-extern const BackupOption backup_options[];
+extern const QKey backup_options[];
 extern const QPropertyRow backup_fleecing_rows[], backup_performance_rows[];
 
-const BackupOption *backup_option_find(const char *name); /* or NULL */
+const QKey *backup_option_find(const char *name); /* or NULL */
 
 /** backup_option_check: Errors: Q_ERROR_INVALID, without the option's name */
-[[nodiscard]] bool backup_option_check(const BackupOption *option, const char *value,
-                                       GError **error);
+[[nodiscard]] bool backup_option_check(const QKey *option, const char *value, GError **error);
 
 /** backup_options_check: every known option of a job. Errors: Q_ERROR_INVALID "NAME: why" */
 [[nodiscard]] bool backup_options_check(GHashTable *options, GError **error);

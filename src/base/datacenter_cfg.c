@@ -91,61 +91,50 @@ static const QPropertyRow webauthn_rows[] = {
     { 0 },
 };
 
-#define VALUES(...) .values = (const char *const[]){ __VA_ARGS__, NULL }
-static const DatacenterOption options[] = {
-    { "bwlimit", DATACENTER_PROPERTIES, bwlimit_rows, .doc = "Bandwidth limits: migration=KIB,move=KIB,…" },
-    { "consent-text", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
-    { "console", DATACENTER_ENUM, .keeps_invalid = true, VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
-    { "crs", DATACENTER_PROPERTIES, crs_rows, .doc = "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…" },
-    { "description", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Free-form description." },
-    { "email_from", DATACENTER_STRING, .doc = "Sender of notification mails whose target has no from-address." },
-    { "fencing", DATACENTER_ENUM, .def = "watchdog", VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
-    { "ha", DATACENTER_PROPERTIES, ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,reboot_wait=SECONDS,overcommit=0|1" },
-    { "history", DATACENTER_PROPERTIES, history_rows, .doc = "Limits of the configuration history: days=N,size=MIB" },
-    { "http_proxy", DATACENTER_STRING, .keeps_invalid = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
-    { "keyboard", DATACENTER_ENUM, .doc = "Default keyboard layout of VMs, from their next start.",
-      VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
-    { "language", DATACENTER_ENUM, .keeps_invalid = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
-      VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
-    { "mac_prefix", DATACENTER_STRING, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
-    { "max_workers", DATACENTER_INTEGER, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel. HA counts recoveries, other starts and kills separately." },
-    { "migration", DATACENTER_PROPERTIES, moving_rows, .doc = "[type=]secure|insecure,network=CIDR,postcopy=0|1" },
-    { "migration_max_downtime", DATACENTER_NUMBER, .min = 0.001, .max = DATACENTER_DOWNTIME_MAX_S, .def = "1", .doc = "Seconds up to which the allowed downtime rises while a migration does not converge." },
-    { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },
-    { "next-id", DATACENTER_PROPERTIES, next_id_rows, .doc = "lower=N,upper=N" },
-    { "notify", DATACENTER_PROPERTIES, notify_rows, .doc = "Deprecated notification settings; only stored." },
-    { "registered-tags", DATACENTER_STRING, .keeps_invalid = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
-    { "replication", DATACENTER_PROPERTIES, migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
-    { "tag-style", DATACENTER_PROPERTIES, tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
-    { "u2f", DATACENTER_PROPERTIES, u2f_rows, .doc = "appid=…,origin=…; only stored, see webauthn." },
-    { "user-tag-access", DATACENTER_PROPERTIES, user_tag_access_rows, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },
-    { "webauthn", DATACENTER_PROPERTIES, webauthn_rows, .doc = "rp=…,id=…,origin=…" },
+const QKey datacenter_options[] = {
+    { "bwlimit", Q_KEY_TEXT, .properties = bwlimit_rows, .doc = "Bandwidth limits: migration=KIB,move=KIB,…" },
+    { "consent-text", Q_KEY_STRING, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
+    { "console", Q_KEY_ENUM, .is_tolerated = true, Q_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
+    { "crs", Q_KEY_TEXT, .properties = crs_rows, .doc = "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…" },
+    { "description", Q_KEY_STRING, .max_length = TEXT_MAX, .doc = "Free-form description." },
+    { "email_from", Q_KEY_STRING, .doc = "Sender of notification mails whose target has no from-address." },
+    { "fencing", Q_KEY_ENUM, .standard = "watchdog", Q_VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
+    { "ha", Q_KEY_TEXT, .properties = ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,reboot_wait=SECONDS,overcommit=0|1" },
+    { "history", Q_KEY_TEXT, .properties = history_rows, .doc = "Limits of the configuration history: days=N,size=MIB" },
+    { "http_proxy", Q_KEY_STRING, .is_tolerated = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
+    { "keyboard", Q_KEY_ENUM, .doc = "Default keyboard layout of VMs, from their next start.",
+      Q_VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
+    { "language", Q_KEY_ENUM, .is_tolerated = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
+      Q_VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
+    { "mac_prefix", Q_KEY_STRING, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
+    { "max_workers", Q_KEY_INT, Q_MIN(1), .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel. HA counts recoveries, other starts and kills separately." },
+    { "migration", Q_KEY_TEXT, .properties = moving_rows, .doc = "[type=]secure|insecure,network=CIDR,postcopy=0|1" },
+    { "migration_max_downtime", Q_KEY_NUMBER, Q_MIN(0.001), .max = DATACENTER_DOWNTIME_MAX_S, .standard = "1", .doc = "Seconds up to which the allowed downtime rises while a migration does not converge." },
+    { "migration_unsecure", Q_KEY_BOOL, .doc = "Deprecated form of migration type=insecure." },
+    { "next-id", Q_KEY_TEXT, .properties = next_id_rows, .doc = "lower=N,upper=N" },
+    { "notify", Q_KEY_TEXT, .properties = notify_rows, .doc = "Deprecated notification settings; only stored." },
+    { "registered-tags", Q_KEY_STRING, .is_tolerated = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
+    { "replication", Q_KEY_TEXT, .properties = migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
+    { "tag-style", Q_KEY_TEXT, .properties = tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
+    { "u2f", Q_KEY_TEXT, .properties = u2f_rows, .doc = "appid=…,origin=…; only stored, see webauthn." },
+    { "user-tag-access", Q_KEY_TEXT, .properties = user_tag_access_rows, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },
+    { "webauthn", Q_KEY_TEXT, .properties = webauthn_rows, .doc = "rp=…,id=…,origin=…" },
+    { 0 },
 };
 /* clang-format on */
 
-const DatacenterOption *
-datacenter_option_at(size_t n)
-{
-    return n < G_N_ELEMENTS(options) ? &options[n] : NULL;
-}
-
-const DatacenterOption *
+const QKey *
 datacenter_option(const char *name)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
-        if (strcmp(options[i].name, name) == 0) {
-            return &options[i];
-        }
-    }
-    return NULL;
+    return q_key_find(datacenter_options, NULL, name);
 }
 
 const QPropertyRow *
 datacenter_properties(const char *name)
 {
-    const DatacenterOption *option = datacenter_option(name);
+    const QKey *option = datacenter_option(name);
 
-    return option != NULL ? option->rows : NULL;
+    return option != NULL ? option->properties : NULL;
 }
 
 char *
@@ -183,37 +172,16 @@ check_properties(const QPropertyRow *rows, const char *value, GError **error)
 }
 
 static bool
-check_value(const DatacenterOption *option, const char *value, GError **error)
+check_value(const QKey *option, const char *value, GError **error)
 {
-    char *end;
-    bool yes;
-
-    switch (option->kind) {
-    case DATACENTER_PROPERTIES:
-        return check_properties(option->rows, value, error);
-    case DATACENTER_ENUM: {
-        g_autofree char *values = g_strjoinv(", ", (char **)option->values);
-        return g_strv_contains(option->values, value)
-               || q_set_error(error, Q_ERROR_INVALID, "expected one of %s", values);
-    }
-    case DATACENTER_INTEGER:
-        return g_ascii_string_to_signed(value, 10, (gint64)option->min, G_MAXINT, NULL, NULL)
-               || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
-    case DATACENTER_NUMBER:
-        return (g_ascii_strtod(value, &end) >= option->min && *end == '\0')
-               || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
-    case DATACENTER_BOOLEAN:
-        return q_parse_bool(value, &yes) || q_set_error(error, Q_ERROR_INVALID, "expected 0 or 1");
-    default:
-        return option->pattern == NULL || q_matches(option->pattern, value)
-               || q_set_error(error, Q_ERROR_INVALID, "invalid value");
-    }
+    return option->properties != NULL ? check_properties(option->properties, value, error)
+                                      : q_key_check(option, value, error);
 }
 
 bool
 datacenter_check(const char *name, const char *value, GError **error)
 {
-    const DatacenterOption *option = datacenter_option(name);
+    const QKey *option = datacenter_option(name);
 
     if (strpbrk(value, "\r\n") != NULL && strcmp(name, "description") != 0) {
         return q_set_error(error, Q_ERROR_INVALID, "must be one line");
@@ -288,8 +256,8 @@ effective_properties(const QPropertyRow *rows, const char *written, GPtrArray *p
 char *
 datacenter_without_comment(const char *name, const char *written)
 {
-    const DatacenterOption *option = datacenter_option(name);
-    bool is_text = option == NULL || (option->kind == DATACENTER_STRING && option->pattern == NULL)
+    const QKey *option = datacenter_option(name);
+    bool is_text = option == NULL || (option->kind == Q_KEY_STRING && option->pattern == NULL)
                    || q_is_word_of("http_proxy notify u2f webauthn", name);
     char *value = g_strdup(written);
 
@@ -305,7 +273,7 @@ datacenter_without_comment(const char *name, const char *written)
 char *
 datacenter_effective(const char *name, const char *written, GPtrArray *problems)
 {
-    const DatacenterOption *option = datacenter_option(name);
+    const QKey *option = datacenter_option(name);
     g_autofree char *plain = datacenter_without_comment(name, written);
     g_autoptr(GError) error = NULL;
 
@@ -317,8 +285,8 @@ datacenter_effective(const char *name, const char *written, GPtrArray *problems)
         report(problems, "unknown option");
         return g_strdup(plain);
     }
-    if (option->rows != NULL) {
-        char *value = effective_properties(option->rows, plain, problems);
+    if (option->properties != NULL) {
+        char *value = effective_properties(option->properties, plain, problems);
 
         if (problems != NULL && value != NULL && !check_value(option, value, &error)) {
             report(problems, error->message);
@@ -327,7 +295,7 @@ datacenter_effective(const char *name, const char *written, GPtrArray *problems)
     }
     if (!check_value(option, plain, &error)) {
         report(problems, error->message);
-        return option->keeps_invalid ? g_strdup(plain) : NULL;
+        return option->is_tolerated ? g_strdup(plain) : NULL;
     }
     if (option->max > 0 && g_ascii_strtod(plain, NULL) > option->max) {
         report(problems, "the value is too large; using the maximum");

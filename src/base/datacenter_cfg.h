@@ -1,5 +1,5 @@
 #pragma once
-#include "base/property_string.h"
+#include "base/key.h"
 
 /* The options of datacenter.cfg and their only parser. It is in this layer because the cluster
  * filesystem's core reads an option too. cfs/client/datacenter.h reads and changes the file. */
@@ -8,31 +8,9 @@
 #define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
 #define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
 
-typedef enum {
-    DATACENTER_STRING,
-    DATACENTER_PROPERTIES,
-    DATACENTER_ENUM,
-    DATACENTER_INTEGER,
-    DATACENTER_NUMBER,
-    DATACENTER_BOOLEAN,
-} DatacenterKind;
-
-typedef struct {
-    const char *name;
-    DatacenterKind kind;
-    const QPropertyRow *rows;
-    const char *const *values;
-    const char *pattern, *def, *doc;
-    double min, max; /* 0: none */
-    uint32_t max_length;
-    bool secret;
-    bool keeps_invalid; /* an invalid value is reported, but not replaced by the default */
-    int since;          /* as in ApiParam */
-    const char *new_values;
-} DatacenterOption;
-
-const DatacenterOption *datacenter_option_at(size_t n);      /* NULL after the last */
-const DatacenterOption *datacenter_option(const char *name); /* or NULL */
+/* An invalid value of a tolerated option is reported, but not replaced by the default. */
+extern const QKey datacenter_options[];
+const QKey *datacenter_option(const char *name); /* or NULL */
 
 /** datacenter_properties: (nullable): the keys of the option @name, if it is a property string */
 const QPropertyRow *datacenter_properties(const char *name);

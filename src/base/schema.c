@@ -3,7 +3,7 @@
 #include "base/json_write.h"
 
 static void
-put_name(const QField *field, GString *out)
+put_name(const QKey *field, GString *out)
 {
     g_string_append(out, out->str[out->len - 1] == '{' ? "\"" : ",\"");
     g_string_append(out, field->json);
@@ -11,7 +11,7 @@ put_name(const QField *field, GString *out)
 }
 
 static void
-put_number(const QField *field, int value, int standard, GString *out)
+put_number(const QKey *field, int value, int standard, GString *out)
 {
     if (value != standard) {
         put_name(field, out);
@@ -21,7 +21,7 @@ put_number(const QField *field, int value, int standard, GString *out)
 
 /* The default of a boolean or a count. That of a switch is a word, and so 0. */
 static int
-standard_number(const QField *field)
+standard_number(const QKey *field)
 {
     return field->standard != NULL ? (int)g_ascii_strtoll(field->standard, NULL, 10) : 0;
 }
@@ -29,14 +29,14 @@ standard_number(const QField *field)
 /* ------------------------------------------------------------------ strings */
 
 static char *
-string_parse(const QField *field, const char *text, void *member)
+string_parse(const QKey *field, const char *text, void *member)
 {
     *(char **)member = g_strdup(text);
     return NULL;
 }
 
 static void
-string_put(const QField *field, const void *member, GString *out)
+string_put(const QKey *field, const void *member, GString *out)
 {
     const char *text = *(char *const *)member;
 
@@ -47,7 +47,7 @@ string_put(const QField *field, const void *member, GString *out)
 }
 
 static void
-string_get(const QField *field, JsonObject *object, void *member)
+string_get(const QKey *field, JsonObject *object, void *member)
 {
     *(char **)member = g_strdup(q_json_string(object, field->json, field->standard));
 }
@@ -64,20 +64,15 @@ string_clear(void *member)
     g_clear_pointer((char **)member, g_free);
 }
 
-const QFieldType q_field_string = {
-    Q_VALUE_STRING,
-    sizeof(char *),
-    string_parse,
-    string_put,
-    string_get,
-    .duplicate = string_duplicate,
+const QKeyCodec q_field_string = {
+    sizeof(char *),        string_parse, string_put, string_get, .duplicate = string_duplicate,
     .clear = string_clear,
 };
 
 /* ------------------------------------------------------------------ booleans and switches */
 
 static char *
-bool_parse(const QField *field, const char *text, void *member)
+bool_parse(const QKey *field, const char *text, void *member)
 {
     if (q_parse_bool(text, member)) {
         return NULL;
@@ -88,7 +83,7 @@ bool_parse(const QField *field, const char *text, void *member)
 }
 
 static char *
-switch_parse(const QField *field, const char *text, void *member)
+switch_parse(const QKey *field, const char *text, void *member)
 {
     bool is_known = g_strv_contains(field->values, text);
 
@@ -99,24 +94,24 @@ switch_parse(const QField *field, const char *text, void *member)
 }
 
 static void
-bool_put(const QField *field, const void *member, GString *out)
+bool_put(const QKey *field, const void *member, GString *out)
 {
     put_number(field, *(const bool *)member, standard_number(field), out);
 }
 
 static void
-bool_get(const QField *field, JsonObject *object, void *member)
+bool_get(const QKey *field, JsonObject *object, void *member)
 {
     *(bool *)member = q_json_bool(object, field->json, standard_number(field));
 }
 
-const QFieldType q_field_bool = { Q_VALUE_BOOL, sizeof(bool), bool_parse, bool_put, bool_get };
-const QFieldType q_field_switch = { Q_VALUE_WORD, sizeof(bool), switch_parse, bool_put, bool_get };
+const QKeyCodec q_field_bool = { sizeof(bool), bool_parse, bool_put, bool_get };
+const QKeyCodec q_field_switch = { sizeof(bool), switch_parse, bool_put, bool_get };
 
 /* ------------------------------------------------------------------ counts */
 
 static char *
-count_parse(const QField *field, const char *text, void *member)
+count_parse(const QKey *field, const char *text, void *member)
 {
     gint64 number;
     bool is_number = g_ascii_string_to_signed(text, 10, G_MININT64, G_MAXINT64, &number, NULL);
@@ -129,30 +124,30 @@ count_parse(const QField *field, const char *text, void *member)
 }
 
 static void
-count_put(const QField *field, const void *member, GString *out)
+count_put(const QKey *field, const void *member, GString *out)
 {
     put_number(field, *(const int *)member, standard_number(field), out);
 }
 
 static void
-count_get(const QField *field, JsonObject *object, void *member)
+count_get(const QKey *field, JsonObject *object, void *member)
 {
     *(int *)member = (int)q_json_int(object, field->json, standard_number(field));
 }
 
-const QFieldType q_field_count = { Q_VALUE_INT, sizeof(int), count_parse, count_put, count_get };
+const QKeyCodec q_field_count = { sizeof(int), count_parse, count_put, count_get };
 
 /* ------------------------------------------------------------------ lists */
 
 static char *
-list_parse(const QField *field, const char *text, void *member)
+list_parse(const QKey *field, const char *text, void *member)
 {
     *(char ***)member = q_split_list(text);
     return NULL;
 }
 
 static void
-list_put(const QField *field, const void *member, GString *out)
+list_put(const QKey *field, const void *member, GString *out)
 {
     char *const *items = *(char **const *)member;
 
@@ -169,7 +164,7 @@ list_put(const QField *field, const void *member, GString *out)
 }
 
 static void
-list_get(const QField *field, JsonObject *object, void *member)
+list_get(const QKey *field, JsonObject *object, void *member)
 {
     JsonArray *array = q_json_array(object, field->json);
     guint count = array != NULL ? json_array_get_length(array) : 0;
@@ -193,38 +188,22 @@ list_clear(void *member)
     g_clear_pointer((char ***)member, g_strfreev);
 }
 
-const QFieldType q_field_list = {
-    Q_VALUE_LIST,
-    sizeof(char **),
-    list_parse,
-    list_put,
-    list_get,
-    .duplicate = list_duplicate,
+const QKeyCodec q_field_list = {
+    sizeof(char **),     list_parse, list_put, list_get, .duplicate = list_duplicate,
     .clear = list_clear,
 };
 
 /* ------------------------------------------------------------------ sections */
 
-const QField *
-q_schema_find(const QField *schema, const char *name)
-{
-    for (const QField *field = schema; field->name != NULL; field++) {
-        if (strcmp(field->name, name) == 0) {
-            return field;
-        }
-    }
-    return NULL;
-}
-
 void
-q_schema_parse(const QField *schema, const QSection *section, void *record, GPtrArray *warnings)
+q_schema_parse(const QKey *schema, const QSection *section, void *record, GPtrArray *warnings)
 {
     g_autoptr(GPtrArray) keys = q_section_keys(section);
 
-    for (const QField *field = schema; field->name != NULL; field++) {
+    for (const QKey *field = schema; field->name != NULL; field++) {
         const char *text = q_section_get(section, field->name, field->standard);
         char *warning = text != NULL && field->size > 0
-                            ? field->type->parse(field, text, (char *)record + field->offset)
+                            ? field->codec->parse(field, text, (char *)record + field->offset)
                             : NULL;
 
         if (warning != NULL) {
@@ -234,25 +213,25 @@ q_schema_parse(const QField *schema, const QSection *section, void *record, GPtr
     for (guint i = 0; i < keys->len; i++) {
         const char *key = keys->pdata[i];
 
-        if (q_schema_find(schema, key) == NULL) {
+        if (q_key_find(schema, NULL, key) == NULL) {
             g_ptr_array_add(warnings, g_strdup_printf("unknown setting '%s' is ignored", key));
         }
     }
 }
 
 JsonObject *
-q_schema_section_json(const QField *schema, const QSection *section)
+q_schema_section_json(const QKey *schema, const QSection *section)
 {
     JsonObject *object = json_object_new();
     g_autoptr(GPtrArray) keys = q_section_keys(section);
 
     for (guint i = 0; i < keys->len; i++) {
         const char *key = keys->pdata[i];
-        const QField *field = q_schema_find(schema, key);
+        const QKey *field = q_key_find(schema, NULL, key);
 
-        if (field != NULL && field->type->kind == Q_VALUE_INT) {
+        if (field != NULL && field->kind == Q_KEY_INT) {
             json_object_set_int_member(object, key, q_section_get_int(section, key, 0));
-        } else if (field != NULL && field->type->kind == Q_VALUE_BOOL) {
+        } else if (field != NULL && field->kind == Q_KEY_BOOL) {
             json_object_set_int_member(object, key,
                                        q_section_get_bool(section, key, standard_number(field)));
         } else {
@@ -263,9 +242,9 @@ q_schema_section_json(const QField *schema, const QSection *section)
 }
 
 void
-q_schema_section_set(const QField *schema, QSection *section, GHashTable *values)
+q_schema_section_set(const QKey *schema, QSection *section, GHashTable *values)
 {
-    for (const QField *field = schema; field->name != NULL; field++) {
+    for (const QKey *field = schema; field->name != NULL; field++) {
         const char *text = g_hash_table_lookup(values, field->name);
 
         if (text != NULL) {
@@ -277,41 +256,41 @@ q_schema_section_set(const QField *schema, QSection *section, GHashTable *values
 /* ------------------------------------------------------------------ records */
 
 void
-q_schema_put_json(const QField *schema, const void *record, GString *out)
+q_schema_put_json(const QKey *schema, const void *record, GString *out)
 {
-    for (const QField *field = schema; field->name != NULL; field++) {
+    for (const QKey *field = schema; field->name != NULL; field++) {
         if (field->json != NULL) {
-            field->type->put_json(field, (const char *)record + field->offset, out);
+            field->codec->put_json(field, (const char *)record + field->offset, out);
         }
     }
 }
 
 void
-q_schema_get_json(const QField *schema, JsonObject *object, void *record)
+q_schema_get_json(const QKey *schema, JsonObject *object, void *record)
 {
-    for (const QField *field = schema; field->name != NULL; field++) {
+    for (const QKey *field = schema; field->name != NULL; field++) {
         if (field->json != NULL) {
-            field->type->get_json(field, object, (char *)record + field->offset);
+            field->codec->get_json(field, object, (char *)record + field->offset);
         }
     }
 }
 
 void
-q_schema_duplicate(const QField *schema, void *copy)
+q_schema_duplicate(const QKey *schema, void *copy)
 {
-    for (const QField *field = schema; field->name != NULL; field++) {
-        if (field->size > 0 && field->type->duplicate != NULL) {
-            field->type->duplicate((char *)copy + field->offset);
+    for (const QKey *field = schema; field->name != NULL; field++) {
+        if (field->size > 0 && field->codec->duplicate != NULL) {
+            field->codec->duplicate((char *)copy + field->offset);
         }
     }
 }
 
 void
-q_schema_clear(const QField *schema, void *record)
+q_schema_clear(const QKey *schema, void *record)
 {
-    for (const QField *field = schema; field->name != NULL; field++) {
-        if (field->size > 0 && field->type->clear != NULL) {
-            field->type->clear((char *)record + field->offset);
+    for (const QKey *field = schema; field->name != NULL; field++) {
+        if (field->size > 0 && field->codec->clear != NULL) {
+            field->codec->clear((char *)record + field->offset);
         }
     }
 }

@@ -135,14 +135,10 @@ complete_name(const CliGrammar *grammar, const char *typed)
     for (; param != NULL && param->field != NULL; param++) {
         ApiParam key;
 
-        if (param->kind == API_SPLICE) {
-            for (size_t n = 0; param->splice->describe(n, &key); n++) {
-                if (key.kind != API_FAMILY) {
-                    consider(api_param_name(&key), typed, fitting);
-                }
+        for (size_t n = 0; api_param_row(param, n, &key); n++) {
+            if (key.kind != API_FAMILY) {
+                consider(api_param_name(&key), typed, fitting);
             }
-        } else if (param->kind != API_FAMILY) {
-            consider(api_param_name(param), typed, fitting);
         }
     }
     for (size_t i = 0; engine[i] != NULL; i++) {

@@ -6,16 +6,15 @@
 
 /* Returns: (transfer full) (nullable): why @key of @section cannot be used */
 static char *
-key_fault(const NotifyConfig *config, const QSection *section, const NotifyKey *key)
+key_fault(const NotifyConfig *config, const QSection *section, const QKey *key)
 {
-    const QSection *holder = key->is_private ? notify_config_private(config, section) : section;
+    const QSection *holder = key->secret ? notify_config_private(config, section) : section;
     g_auto(GStrv) values =
         holder != NULL ? q_section_get_all(holder, key->name) : g_new0(char *, 1);
 
-    if (values[0] == NULL && key->required != NULL
-        && q_is_word_of(key->required, q_section_type(section))) {
+    if (values[0] == NULL && q_key_is_required(key, q_section_type(section))) {
         return g_strdup_printf("it has no %s in %s", key->name,
-                               key->is_private ? NOTIFY_PRIVATE_FILE : NOTIFY_CONFIG_FILE);
+                               key->secret ? NOTIFY_PRIVATE_FILE : NOTIFY_CONFIG_FILE);
     }
     for (char **value = values; *value != NULL; value++) {
         g_autoptr(GError) error = NULL;
@@ -38,9 +37,8 @@ check_section(const ImportCheck *check, const NotifyConfig *config, const QSecti
     g_autoptr(GPtrArray) names = q_section_keys(section);
     bool is_clean = true;
 
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        g_autofree char *fault =
-            q_is_word_of(key->types, type) ? key_fault(config, section, key) : NULL;
+    for (const QKey *key = notify_keys; key->name != NULL; key++) {
+        g_autofree char *fault = q_key_is_of(key, type) ? key_fault(config, section, key) : NULL;
 
         if (fault != NULL) {
             import_report_add(check->report, IMPORT_STOPS, NOTIFY_CONFIG_FILE, "%s '%s': %s", type,
@@ -49,7 +47,7 @@ check_section(const ImportCheck *check, const NotifyConfig *config, const QSecti
         }
     }
     for (guint i = 0; i < names->len; i++) {
-        if (notify_key_find(type, names->pdata[i]) == NULL
+        if (q_key_find(notify_keys, type, names->pdata[i]) == NULL
             && strcmp(names->pdata[i], "origin") != 0) {
             import_report_add(check->report, IMPORT_CHANGES, NOTIFY_CONFIG_FILE,
                               "%s '%s': the option '%s' is ignored", type, id,

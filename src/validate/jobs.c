@@ -85,14 +85,11 @@ check_type(Validation *check, const QSection *section, const char *types)
 static void
 parse_backup_keys(const QSectionConfig *file, const QSection *job, GPtrArray *warnings)
 {
-    g_autoptr(GString) known =
-        g_string_new("schedule node comment exclude-path " BACKUP_CONFIG_KEYS);
+    g_autofree char *known =
+        q_key_names(backup_options, "schedule node comment exclude-path " BACKUP_CONFIG_KEYS);
 
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
-        g_string_append_printf(known, " %s", option->name);
-    }
     if (strcmp(q_section_type(job), BACKUP_JOB_TYPE) == 0) {
-        q_section_check_keys(job, known->str, "enabled repeat-missed", warnings);
+        q_section_check_keys(job, known, "enabled repeat-missed", warnings);
     }
 }
 
@@ -111,7 +108,7 @@ check_backup_job(Validation *check, const QSection *job)
                     "backup job '%s' prunes nothing until this line is corrected or deleted",
                     q_section_id(job));
     }
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
+    for (const QKey *option = backup_options; option->name != NULL; option++) {
         const char *value = g_hash_table_lookup(options, option->name);
 
         if (value != NULL && !backup_option_check(option, value, &error)) {
@@ -145,13 +142,12 @@ validate_backup_jobs(Validation *check)
 }
 
 static void
-check_notification_key(Validation *check, const QSection *section, const NotifyKey *key)
+check_notification_key(Validation *check, const QSection *section, const QKey *key)
 {
     g_auto(GStrv) values = q_section_get_all(section, key->name);
     GError *error = NULL;
 
-    if (values[0] == NULL && key->required != NULL
-        && q_is_word_of(key->required, q_section_type(section))) {
+    if (values[0] == NULL && q_key_is_required(key, q_section_type(section))) {
         q_set_error(&error, Q_ERROR_INVALID, "the option is missing");
         report_error(check, section, key->name, NULL, &error);
     }
@@ -170,15 +166,15 @@ check_notification(Validation *check, const QSection *section)
     if (!check_type(check, section, NOTIFY_TARGET_TYPES " " NOTIFY_MATCHER)) {
         return;
     }
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        if (!key->is_private && q_is_word_of(key->types, type)) {
+    for (const QKey *key = notify_keys; key->name != NULL; key++) {
+        if (!key->secret && q_key_is_of(key, type)) {
             check_notification_key(check, section, key);
         }
     }
     for (guint i = 0; i < names->len; i++) {
         const char *name = names->pdata[i];
 
-        if (notify_key_find(type, name) == NULL && strcmp(name, "origin") != 0) {
+        if (q_key_find(notify_keys, type, name) == NULL && strcmp(name, "origin") != 0) {
             problem_add(check, q_section_line_number(section, name, NULL), CONFIG_UNKNOWN,
                         "unknown option '%s'", name);
         }

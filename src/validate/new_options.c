@@ -31,9 +31,7 @@ add_option(GPtrArray *found, int since, char *what)
 static void
 find_in_datacenter(GPtrArray *found, const char *text)
 {
-    const DatacenterOption *option;
-
-    for (size_t n = 0; (option = datacenter_option_at(n)) != NULL; n++) {
+    for (const QKey *option = datacenter_options; option->name != NULL; option++) {
         g_autofree char *value = datacenter_value(text, option->name);
 
         if (value == NULL) {
@@ -47,8 +45,9 @@ find_in_datacenter(GPtrArray *found, const char *text)
                        g_strdup_printf("'%s: %s' in " DATACENTER_FILE, option->name, value));
         }
         g_autoptr(QPropertyString) parts =
-            option->rows != NULL ? datacenter_parts(text, option->name) : NULL;
-        for (const QPropertyRow *row = option->rows; parts != NULL && row->name != NULL; row++) {
+            option->properties != NULL ? datacenter_parts(text, option->name) : NULL;
+        for (const QPropertyRow *row = option->properties; parts != NULL && row->name != NULL;
+             row++) {
             if (row->since != 0 && q_property_get(parts, row->name, NULL) != NULL) {
                 add_option(found, row->since,
                            g_strdup_printf("'%s' in " DATACENTER_FILE, row->name));
@@ -66,7 +65,7 @@ find_in_resources(GPtrArray *found, const char *text)
     for (guint i = 0; i < sections->len; i++) {
         const QSection *section = sections->pdata[i];
 
-        for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+        for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
             if (option->since != 0 && q_section_get(section, option->name, NULL) != NULL) {
                 add_option(found, option->since,
                            g_strdup_printf("'%s' of %s:%s in " RESOURCES_FILE, option->name,

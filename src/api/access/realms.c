@@ -3,7 +3,6 @@
 #include "access/realm_keys.h"
 #include "access/realms.h"
 #include "api/access/access_priv.h"
-#include "api/access/realms.h"
 #include "base/round_trip.h"
 #include "cfs/client/queries.h"
 
@@ -11,38 +10,7 @@
 
 enum { TEXT_MAX = 4096, TRIES = 10 };
 
-static bool
-describe(size_t n, ApiParam *param)
-{
-    static const ApiKind kinds[] = { [REALM_STRING] = API_STRING,
-                                     [REALM_BOOLEAN] = API_BOOLEAN,
-                                     [REALM_INTEGER] = API_INTEGER,
-                                     [REALM_ENUM] = API_ENUM };
-
-    if (n >= realm_key_count) {
-        return false;
-    }
-    bool port = strcmp(realm_keys[n].name, "port") == 0;
-    *param = (ApiParam){
-        .field = realm_keys[n].name,
-        .doc = realm_keys[n].doc,
-        .kind = kinds[realm_keys[n].kind],
-        .optional = true,
-        .def = realm_keys[n].def,
-        .max_length = realm_keys[n].max_length,
-        .values = realm_key_values(&realm_keys[n]),
-        .has_min = port,
-        .has_max = port,
-        .min = 1,
-        .max = 65535,
-        /* tfa: type=yubico has a key in it */
-        .secret =
-            strcmp(realm_keys[n].name, "client-key") == 0 || strcmp(realm_keys[n].name, "tfa") == 0,
-    };
-    return true;
-}
-
-static const ApiSplice realm_splice = { .describe = describe };
+static const ApiSplice realm_splice = { .keys = realm_keys };
 
 typedef struct {
     char *realm, *type, *password, *digest;
@@ -151,22 +119,20 @@ read_run(ApiCall *call, const void *data, GError **error)
     }
     JsonObject *row = json_object_new();
     g_autofree char *digest = digest_of(text != NULL ? text : "");
-    for (size_t i = 0; i < realm_key_count; i++) {
-        bool secret = strcmp(realm_keys[i].name, "client-key") == 0;
-        g_autofree char *value = secret
-                                     ? realms_client_key(section)
-                                     : g_strdup(q_section_get(section, realm_keys[i].name, NULL));
+    for (const QKey *key = realm_keys; key->name != NULL; key++) {
+        bool secret = strcmp(key->name, "client-key") == 0;
+        g_autofree char *value =
+            secret ? realms_client_key(section) : g_strdup(q_section_get(section, key->name, NULL));
         if (secret && !api_may(call, "/access/realm", "Realm.Allocate")) {
             continue; /* whoever only looks could pass himself off as this cluster */
         }
-        if (value != NULL && realm_keys[i].kind == REALM_BOOLEAN) {
-            json_object_set_int_member(row, realm_keys[i].name,
-                                       q_section_get_bool(section, realm_keys[i].name, false));
-        } else if (value != NULL && realm_keys[i].kind == REALM_INTEGER) {
-            json_object_set_int_member(row, realm_keys[i].name,
-                                       q_section_get_int(section, realm_keys[i].name, 0));
+        if (value != NULL && key->kind == Q_KEY_BOOL) {
+            json_object_set_int_member(row, key->name,
+                                       q_section_get_bool(section, key->name, false));
+        } else if (value != NULL && key->kind == Q_KEY_INT) {
+            json_object_set_int_member(row, key->name, q_section_get_int(section, key->name, 0));
         } else if (value != NULL) {
-            json_object_set_string_member(row, realm_keys[i].name, value);
+            json_object_set_string_member(row, key->name, value);
         }
     }
     json_object_set_string_member(row, "type", q_section_type(section));
@@ -188,51 +154,25 @@ const ApiMethod api_access_domain_read = {
 
 /* ------------------------------------------------------------------ changing */
 
-static size_t
-type_index(const char *type)
-{
-    for (size_t i = 0; i < realm_type_count; i++) {
-        if (strcmp(realm_types[i].type, type) == 0) {
-            return i;
-        }
-    }
-    return realm_type_count - 1; /* of an unknown one in the file: what all have */
-}
-
-bool
-api_realm_has_key(const char *type, const char *name)
-{
-    for (size_t t = 0; t < realm_type_count; t++) {
-        for (size_t i = 0; strcmp(realm_types[t].type, type) == 0 && i < realm_key_count; i++) {
-            if (strcmp(realm_keys[i].name, name) == 0
-                && (realm_keys[i].types & realm_types[t].mark) != 0) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static bool
 apply_keys(QSection *section, const RealmArgs *args, GError **error)
 {
-    size_t type = type_index(q_section_type(section));
+    /* A realm of an unknown type has the keys that all have. */
+    const char *type =
+        q_is_word_of(REALM_TYPES, q_section_type(section)) ? q_section_type(section) : "pve";
 
-    for (size_t i = 0; i < realm_key_count; i++) {
-        const char *value =
-            args->keys != NULL ? g_hash_table_lookup(args->keys, realm_keys[i].name) : NULL;
+    for (const QKey *key = realm_keys; key->name != NULL; key++) {
+        const char *value = args->keys != NULL ? g_hash_table_lookup(args->keys, key->name) : NULL;
         if (value == NULL) {
             continue;
         }
-        if ((realm_keys[i].types & realm_types[type].mark) == 0) {
-            return api_blame(error, realm_keys[i].name, "realms of type '%s' have no such setting",
-                             realm_types[type].type);
+        if (!q_key_is_of(key, type)) {
+            return api_blame(error, key->name, "realms of type '%s' have no such setting", type);
         }
         if (strpbrk(value, "\r\n") != NULL) {
-            return api_blame(error, realm_keys[i].name, "must be one line");
+            return api_blame(error, key->name, "must be one line");
         }
-        q_section_set(section, realm_keys[i].name,
-                      strcmp(realm_keys[i].name, "client-key") != 0 ? value : NULL);
+        q_section_set(section, key->name, strcmp(key->name, "client-key") != 0 ? value : NULL);
     }
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
         bool password = strcmp(*key, "password") == 0;
@@ -241,10 +181,9 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
         }
         q_section_set(section, *key, NULL);
     }
-    for (size_t i = 0; i < G_N_ELEMENTS(realm_types[type].needed); i++) {
-        const char *name = realm_types[type].needed[i];
-        if (name != NULL && q_section_get(section, name, NULL) == NULL) {
-            api_blame(error, name, "property is missing and it is not optional");
+    for (const QKey *key = realm_keys; key->name != NULL; key++) {
+        if (q_key_is_required(key, type) && q_section_get(section, key->name, NULL) == NULL) {
+            api_blame(error, key->name, "property is missing and it is not optional");
         }
     }
     return *error == NULL;
@@ -270,7 +209,7 @@ apply_keys_with_tls(QSection *section, const RealmArgs *args, bool is_new, GErro
     if (!apply_keys(section, args, error)) {
         return false;
     }
-    if (!api_realm_has_key(q_section_type(section), "mode")) {
+    if (!q_is_word_of(REALM_DIRECTORIES, q_section_type(section))) {
         return true;
     }
     if (needs_mode && !has_mode(section)) {
@@ -334,8 +273,7 @@ apply(QSectionConfig *config, const Change *change, GError **error)
         return false;
     }
     settle_default(config, section);
-    if (args->check_connection
-        && (realm_types[type_index(q_section_type(section))].mark & FOR_DIRECTORY)) {
+    if (args->check_connection && q_is_word_of(REALM_DIRECTORIES, q_section_type(section))) {
         return directory_try(section, args->password, error);
     }
     return true;

@@ -8,40 +8,12 @@
 #include "storage/core/volume_id.h"
 
 static bool
-describe(size_t n, ApiParam *param)
-{
-    static const ApiKind kinds[] = {
-        [BACKUP_TEXT] = API_STRING, [BACKUP_BOOL] = API_BOOLEAN, [BACKUP_INT] = API_INTEGER
-    };
-    const BackupOption *option = &backup_options[n];
-
-    if (option->name == NULL) {
-        return false;
-    }
-    bool is_list = option->format != NULL && g_str_has_suffix(option->format, "-list");
-    *param = (ApiParam){ .field = option->name,
-                         .doc = option->doc,
-                         .kind = is_list ? API_LIST : kinds[option->type],
-                         .optional = true,
-                         .def = option->standard,
-                         .has_min = option->has_min,
-                         .min = option->min,
-                         .has_max = option->max != 0,
-                         .max = option->max,
-                         .max_length = option->max_length,
-                         .words = option->words,
-                         .format = option->format,
-                         .since = option->since };
-    return true;
-}
-
-static bool
 check(const char *name, const char *value, GError **error)
 {
     return *value == '\0' || backup_option_check(backup_option_find(name), value, error);
 }
 
-const ApiSplice api_backup_options = { .describe = describe, .check = check };
+const ApiSplice api_backup_options = { .keys = backup_options, .check = check };
 
 static gboolean
 is_empty(gpointer name, gpointer value, gpointer data)
@@ -58,15 +30,15 @@ api_backup_drop_empty(GHashTable *given)
 void
 api_backup_put_option(JsonObject *row, const char *name, const char *value)
 {
-    const BackupOption *option = backup_option_find(name);
-    BackupOptionType type = option != NULL                                ? option->type
-                            : q_is_word_of("enabled repeat-missed", name) ? BACKUP_BOOL
-                                                                          : BACKUP_TEXT;
+    const QKey *option = backup_option_find(name);
+    QKeyKind type = option != NULL                                ? option->kind
+                    : q_is_word_of("enabled repeat-missed", name) ? Q_KEY_BOOL
+                                                                  : Q_KEY_STRING;
     bool flag = false;
 
-    if (type == BACKUP_BOOL) {
+    if (type == Q_KEY_BOOL) {
         json_object_set_int_member(row, name, q_parse_bool(value, &flag) && flag);
-    } else if (type == BACKUP_INT) {
+    } else if (type == Q_KEY_INT) {
         json_object_set_int_member(row, name, g_ascii_strtoll(value, NULL, 10));
     } else {
         json_object_set_string_member(row, name, value);
@@ -80,7 +52,7 @@ api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
 {
     g_autofree char *fleecing = backup_options_fleecing(given);
 
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
+    for (const QKey *option = backup_options; option->name != NULL; option++) {
         const char *name = option->name;
 
         if (!g_hash_table_contains(given, name)) {

@@ -335,7 +335,7 @@ defaults_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GHashTable) options = backup_options_merge(
         given, defaults, section != NULL ? q_section_get(section, "prune-backups", NULL) : NULL);
     JsonObject *row = json_object_new();
-    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
+    for (const QKey *option = backup_options; option->name != NULL; option++) {
         const char *value = backup_option(options, option->name);
 
         if (value != NULL && (sees_storage || strcmp(option->name, "storage") != 0)

@@ -1,6 +1,6 @@
 #include "api/cluster/config.h"
+#include "access/realm_keys.h"
 #include "access/realms.h"
-#include "api/access/realms.h"
 #include "api/cluster/options.h"
 #include "base/text_lines.h"
 #include "guest/config/import_hold.h"
@@ -33,7 +33,6 @@ static const ApiParam import_params[] = {
     { 0 },
 };
 
-/* Of these files, only the API's tables know all options. */
 static void
 report_unknown_options(const ImportSource *source, ImportReport *report)
 {
@@ -48,7 +47,7 @@ report_unknown_options(const ImportSource *source, ImportReport *report)
         g_autoptr(GPtrArray) keys = q_section_keys(realms->pdata[i]);
 
         for (guint k = 0; k < keys->len; k++) {
-            if (!api_realm_has_key(q_section_type(realms->pdata[i]), keys->pdata[k])) {
+            if (q_key_find(realm_keys, q_section_type(realms->pdata[i]), keys->pdata[k]) == NULL) {
                 import_report_add(report, IMPORT_CHANGES, REALMS_FILE,
                                   "realm '%s' ignores its option '%s'",
                                   q_section_id(realms->pdata[i]), (char *)keys->pdata[k]);

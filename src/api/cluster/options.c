@@ -4,39 +4,7 @@
 #include "cfs/client/datacenter.h"
 #include "cfs/client/datacenter_merge.h"
 
-static bool
-describe(size_t n, ApiParam *param)
-{
-    static const ApiKind kinds[] = {
-        [DATACENTER_STRING] = API_STRING, [DATACENTER_PROPERTIES] = API_TEXT,
-        [DATACENTER_ENUM] = API_ENUM,     [DATACENTER_INTEGER] = API_INTEGER,
-        [DATACENTER_NUMBER] = API_NUMBER, [DATACENTER_BOOLEAN] = API_BOOLEAN,
-    };
-    const DatacenterOption *option = datacenter_option_at(n);
-
-    if (option == NULL) {
-        return false;
-    }
-    *param = (ApiParam){ .field = option->name,
-                         .kind = kinds[option->kind],
-                         .optional = true,
-                         .doc = option->doc,
-                         .def = option->def,
-                         .has_min = option->min > 0,
-                         .min = option->min,
-                         .has_max = option->max > 0,
-                         .max = option->max,
-                         .max_length = option->max_length,
-                         .pattern = option->pattern,
-                         .values = option->values,
-                         .secret = option->secret,
-                         .since = option->since,
-                         .new_values = option->new_values,
-                         .properties = option->rows };
-    return true;
-}
-
-static const ApiSplice option_splice = { .describe = describe, .check = datacenter_check };
+static const ApiSplice option_splice = { .keys = datacenter_options, .check = datacenter_check };
 
 /* ------------------------------------------------------------------ the file */
 

@@ -9,15 +9,14 @@
 enum { ERRORS_SHOWN_MAX = 100 };
 
 static void
-add_option(JsonObject *answer, const FwOption *option, const char *value)
+add_option(JsonObject *answer, const QKey *option, const char *value)
 {
     g_autofree char *upper = g_ascii_strup(value, -1), *lower = g_ascii_strdown(value, -1);
 
-    if (option->type == FW_OPTION_BOOLEAN || option->type == FW_OPTION_INTEGER) {
+    if (option->kind == Q_KEY_BOOL || option->kind == Q_KEY_INT) {
         json_object_set_int_member(answer, option->name, g_ascii_strtoll(value, NULL, 10));
     } else {
-        bool is_policy =
-            option->type == FW_OPTION_POLICY || option->type == FW_OPTION_FORWARD_POLICY;
+        bool is_policy = g_str_has_prefix(option->name, "policy_");
         json_object_set_string_member(answer, option->name, is_policy ? upper : lower);
     }
 }
@@ -49,7 +48,7 @@ read_run(ApiCall *call, const void *data, GError **error)
     JsonObject *answer = json_object_new();
 
     for (const FwItem **item = items; *item != NULL; item++) {
-        const FwOption *option = fw_option_find(file->file->kind, (*item)->name);
+        const QKey *option = fw_option_find(file->file->kind, (*item)->name);
         if (option->doc != NULL) {
             add_option(answer, option, (*item)->value);
         }
@@ -87,7 +86,7 @@ replace_option(const FirewallFile *file, const char *name, const char *text, boo
 static bool
 set_option(const FirewallFile *file, const char *name, const char *value, GError **error)
 {
-    const FwOption *option = fw_option_find(file->file->kind, name);
+    const QKey *option = fw_option_find(file->file->kind, name);
     g_autoptr(GError) cause = NULL;
 
     if (!firewall_check_comment(name, value, NULL)) {
@@ -110,7 +109,7 @@ set_option(const FirewallFile *file, const char *name, const char *value, GError
 static bool
 delete_option(const FirewallFile *file, const char *name, GError **error)
 {
-    const FwOption *option = fw_option_find(file->file->kind, name);
+    const QKey *option = fw_option_find(file->file->kind, name);
     bool in_api = option != NULL && option->doc != NULL;
 
     if (in_api && g_hash_table_contains(file->args->options, option->name)) {
@@ -195,62 +194,6 @@ update_run(ApiCall *call, const void *data, GError **error)
 
 /* ------------------------------------------------------------------ the methods */
 
-static bool
-describe(FwFileKind kind, size_t wanted, ApiParam *param)
-{
-    const FwOption *option;
-
-    for (size_t n = 0; (option = fw_option_at(n)) != NULL; n++) {
-        if (option->file != kind || option->doc == NULL || wanted-- > 0) {
-            continue;
-        }
-        bool is_integer = option->type == FW_OPTION_INTEGER;
-        *param = (ApiParam){
-            .field = option->name,
-            .doc = option->doc,
-            .kind = is_integer                          ? API_INTEGER
-                    : option->type == FW_OPTION_BOOLEAN ? API_BOOLEAN
-                                                        : API_STRING,
-            .optional = true,
-            .def = option->fallback,
-            .has_min = is_integer,
-            .min = (double)option->min,
-            .has_max = is_integer && option->max <= G_MAXINT32,
-            .max = (double)option->max,
-            .words = option->type == FW_OPTION_POLICY           ? "ACCEPT REJECT DROP"
-                     : option->type == FW_OPTION_FORWARD_POLICY ? "ACCEPT DROP"
-                     : option->type == FW_OPTION_LOG_LEVEL      ? FW_LOG_LEVELS
-                                                                : NULL,
-        };
-        return true;
-    }
-    return false;
-}
-
-static bool
-describe_cluster(size_t n, ApiParam *param)
-{
-    return describe(FW_FILE_CLUSTER, n, param);
-}
-
-static bool
-describe_host(size_t n, ApiParam *param)
-{
-    return describe(FW_FILE_HOST, n, param);
-}
-
-static bool
-describe_guest(size_t n, ApiParam *param)
-{
-    return describe(FW_FILE_GUEST, n, param);
-}
-
-static bool
-describe_vnet(size_t n, ApiParam *param)
-{
-    return describe(FW_FILE_VNET, n, param);
-}
-
 /* clang-format off */
 static const ApiColumn option_columns[] = {
     { "errors", API_OBJECT, true, "Of a broken file: the reason for each FILE:LINE." },
@@ -259,7 +202,7 @@ static const ApiColumn option_columns[] = {
 };
 static const ApiColumn index_columns[] = { { "name", API_STRING, false, "Name of a subdirectory." }, { 0 } };
 
-#define OPTION_METHODS(PLACE, describe_options)                                                    \
+#define OPTION_METHODS(PLACE, table)                                                               \
     &(const ApiMethod){                                                                            \
         .verb = API_GET, .path = PLACE##_PATH, .doc = "List the parts of the firewall.",           \
         .params = (const ApiParam[]){ PLACE##_PARAMS END_OF_PARAMS },                              \
@@ -267,17 +210,17 @@ static const ApiColumn index_columns[] = { { "name", API_STRING, false, "Name of
     READ_METHOD(PLACE, "/options", "Read the options that are set.", API_OBJECT, option_columns, read_run, ), \
     WRITE_METHOD(PLACE, API_PUT, "/options", "Change options, or repair a broken file.", update_run, \
         API_PARAM(FirewallArgs, options, API_SPLICE, .optional = true,                             \
-                  .splice = &(const ApiSplice){ .describe = (describe_options) }, .doc = "Options."), \
+                  .splice = &(const ApiSplice){ .keys = (table) }, .doc = "Options."), \
         API_PARAM(FirewallArgs, delete, API_LIST, .optional = true, .doc = "Options to reset to their defaults."), \
         API_PARAM(FirewallArgs, repair, API_ENUM, .optional = true, API_VALUES("comment", "restore"), \
                   .doc = "Turn all broken lines into comments, or restore the last good version."), \
         DIGEST_PARAM)
 
 const ApiMethod *const api_firewall_option_methods[] = {
-    OPTION_METHODS(CLUSTER, describe_cluster),
-    OPTION_METHODS(HOST, describe_host),
-    OPTION_METHODS(GUEST, describe_guest),
-    OPTION_METHODS(VNET, describe_vnet),
+    OPTION_METHODS(CLUSTER, fw_cluster_options),
+    OPTION_METHODS(HOST, fw_host_options),
+    OPTION_METHODS(GUEST, fw_guest_options),
+    OPTION_METHODS(VNET, fw_vnet_options),
     NULL,
 };
 /* clang-format on */

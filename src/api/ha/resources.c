@@ -4,7 +4,6 @@
 #include "api/ha/ha_priv.h"
 #include "api/hidden_vms.h"
 #include "api/inherit.h"
-#include "api/schema.h"
 #include "cfs/client/queries.h"
 #include "guest/core/restore_lock.h"
 #include "guest/device/agent.h"
@@ -17,19 +16,7 @@
 #include "replication/replica/own_disks.h"
 #include "cfs/client/cluster_version.h"
 
-static bool
-describe_option(size_t n, ApiParam *param)
-{
-    return api_schema_describe(ha_resource_options, n, param);
-}
-
-static bool
-check_option(const char *name, const char *value, GError **error)
-{
-    return api_schema_check(ha_resource_options, name, value, error);
-}
-
-static const ApiSplice option_splice = { describe_option, check_option };
+static const ApiSplice option_splice = { .keys = ha_resource_options };
 
 typedef struct {
     char *sid;
@@ -76,7 +63,7 @@ apply_settings(CfsClient *cfs, const ResourceArgs *args, QSection *section)
         q_section_set(section, "state", "started");
     }
     /* A default is stored only if every node knows the key. */
-    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+    for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
         if (option->since != 0 && option->standard != NULL
             && g_strcmp0(given(args, option->name), option->standard) == 0
             && !cluster_version_at_least(cfs, option->since)) {
@@ -90,7 +77,7 @@ delete_options(ApiCall *call, const ResourceArgs *args, QSection *section, GErro
 {
     g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
 
-    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+    for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
         g_strv_builder_add(builder, option->name);
     }
     g_auto(GStrv) names = g_strv_builder_end(builder);
@@ -221,8 +208,11 @@ build_columns(gpointer unused)
 
     g_array_append_vals(columns, head, G_N_ELEMENTS(head));
     guint leading_end = columns->len;
-    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
-        ApiColumn column = api_schema_column(option);
+    for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
+        ApiKind kind = option->kind == Q_KEY_BOOL  ? API_BOOLEAN
+                       : option->kind == Q_KEY_INT ? API_INTEGER
+                                                   : API_STRING;
+        ApiColumn column = { option->name, kind, .optional = true, .doc = option->summary };
         guint at = q_is_word_of(leading, option->name) ? leading_end++ : columns->len;
 
         g_array_insert_val(columns, at, column);

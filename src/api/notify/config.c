@@ -1,4 +1,3 @@
-#include <inttypes.h>
 #include <string.h>
 #include "api/notify/methods.h"
 #include "notify/store.h"
@@ -127,18 +126,12 @@ write_file(ApiCall *call, const NotifyConfigFile *file, GError **error)
 }
 
 static char **
-elements_of(const ApiParam *param, const SectionArgs *args)
+elements_of(ApiCall *call, const ApiParam *param, const SectionArgs *args)
 {
-    const void *field = (const char *)args + param->offset;
+    char *one[] = { (char *)api_given_text(call, api_param_name(param)), NULL };
 
-    if (param->kind == API_ARRAY) {
-        return g_strdupv(*(char **const *)field);
-    }
-    char **one = g_new0(char *, 2);
-    one[0] = param->kind == API_BOOLEAN   ? g_strdup(*(const bool *)field ? "1" : "0")
-             : param->kind == API_INTEGER ? g_strdup_printf("%" PRId64, *(const int64_t *)field)
-                                          : g_strdup(*(char *const *)field);
-    return one;
+    return g_strdupv(param->kind == API_ARRAY ? G_STRUCT_MEMBER(char **, args, param->offset)
+                                              : one);
 }
 
 /* The options that the caller has given; defaults are not stored. */
@@ -151,8 +144,8 @@ given_values(ApiCall *call, const SectionArgs *args, const char *type)
     for (const ApiParam *param = call->method->params; param->field != NULL; param++) {
         const char *name = api_param_name(param);
 
-        if (api_given(call, name) && notify_key_find(type, name) != NULL) {
-            g_hash_table_insert(values, (gpointer)name, elements_of(param, args));
+        if (api_given(call, name) && q_key_find(notify_keys, type, name) != NULL) {
+            g_hash_table_insert(values, (gpointer)name, elements_of(call, param, args));
         }
     }
     return values;

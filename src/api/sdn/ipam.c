@@ -70,32 +70,23 @@ refuse_run(ApiCall *call, const void *data, GError **error)
 }
 
 /* Taken so that the refusal names the feature, and not an unknown parameter. */
-static bool
-describe_option(size_t n, ApiParam *param)
-{
-    static const struct {
-        const char *name;
-        ApiKind kind;
-    } options[] = {
-        { "url", API_STRING },
-        { "token", API_STRING },
-        { "key", API_STRING },
-        { "fingerprint", API_STRING },
-        { "delete", API_STRING },
-        { "digest", API_STRING },
-        { "section", API_INTEGER },
-        { "reversemaskv6", API_INTEGER },
-        { "reversev6mask", API_INTEGER },
-        { "ttl", API_INTEGER },
-    };
-
-    if (n >= G_N_ELEMENTS(options)) {
-        return false;
+#define PLUGIN_KEY(name, KIND)                                                                     \
+    {                                                                                              \
+        name, KIND, .secret = true, .doc = "Not supported."                                        \
     }
-    *param = (ApiParam){ options[n].name, .kind = options[n].kind, .optional = true, .secret = true,
-                         .doc = "Not supported." };
-    return true;
-}
+static const QKey plugin_keys[] = {
+    PLUGIN_KEY("url", Q_KEY_STRING),
+    PLUGIN_KEY("token", Q_KEY_STRING),
+    PLUGIN_KEY("key", Q_KEY_STRING),
+    PLUGIN_KEY("fingerprint", Q_KEY_STRING),
+    PLUGIN_KEY("delete", Q_KEY_STRING),
+    PLUGIN_KEY("digest", Q_KEY_STRING),
+    PLUGIN_KEY("section", Q_KEY_INT),
+    PLUGIN_KEY("reversemaskv6", Q_KEY_INT),
+    PLUGIN_KEY("reversev6mask", Q_KEY_INT),
+    PLUGIN_KEY("ttl", Q_KEY_INT),
+    { 0 },
+};
 
 /* ------------------------------------------------------------------ the list of addresses */
 
@@ -275,7 +266,7 @@ address_run(ApiCall *call, const void *data, GError **error)
 
 /* ------------------------------------------------------------------ the rows */
 
-static const ApiSplice options = { describe_option };
+static const ApiSplice options = { .keys = plugin_keys };
 
 /* clang-format off */
 #define IPAM_ID SDN_PARAM_ID(Args, id, "ipam", "Name of the IPAM: " BUILT_IN ".")

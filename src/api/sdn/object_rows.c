@@ -1,63 +1,6 @@
 #include "api/sdn/objects.h"
-#include "base/property_string.h"
 
 /* The rows of zones, vnets, subnets and controllers. Their options come from sdn/core/schema.c. */
-
-/* A vnet's zone, a subnet's vnet and its ranges are parameters of their own. */
-static bool
-describe_key(SdnKind kind, size_t n, ApiParam *param)
-{
-    const SdnKey *key = sdn_schema(kind)->keys;
-
-    for (; key->name != NULL; key++) {
-        if (key->type != SDN_LINES && !q_is_word_of("zone vnet", key->name) && n-- == 0) {
-            break;
-        }
-    }
-    *param = (ApiParam){
-        .field = key->name,
-        .kind = key->type == SDN_BOOLEAN   ? API_BOOLEAN
-                : key->type == SDN_INTEGER ? API_INTEGER
-                                           : API_STRING,
-        .optional = true,
-        .doc = key->unsupported != NULL ? "Not supported." : key->doc,
-        .def = key->fallback,
-        .words = key->words,
-        .format = key->type == SDN_LIST || key->type == SDN_NODE_SET ? "string-list" : NULL,
-        .has_min = key->max != 0,
-        .has_max = key->max != 0,
-        .min = (double)key->min,
-        .max = (double)key->max,
-    };
-    return key->name != NULL;
-}
-
-static bool
-describe_zone(size_t n, ApiParam *param)
-{
-    return describe_key(SDN_ZONE, n, param);
-}
-
-static bool
-describe_vnet(size_t n, ApiParam *param)
-{
-    return describe_key(SDN_VNET, n, param);
-}
-
-static bool
-describe_subnet(size_t n, ApiParam *param)
-{
-    return describe_key(SDN_SUBNET, n, param);
-}
-
-static bool
-describe_controller(size_t n, ApiParam *param)
-{
-    return describe_key(SDN_CONTROLLER, n, param);
-}
-
-static const ApiSplice zone_keys = { describe_zone }, vnet_keys = { describe_vnet };
-static const ApiSplice subnet_keys = { describe_subnet }, controller_keys = { describe_controller };
 
 /* clang-format off */
 #define PARAM(...) API_PARAM(SdnObjectArgs, __VA_ARGS__)
@@ -69,7 +12,7 @@ static const ApiSplice subnet_keys = { describe_subnet }, controller_keys = { de
 #define ZONE_TYPES API_VALUES("simple", "vlan", "qinq", "vxlan", "evpn", "faucet")
 #define CONTROLLER_TYPES API_VALUES("evpn", "bgp", "isis", "faucet")
 #define TOKEN SDN_PARAM_TOKEN(SdnObjectArgs)
-#define KEYS(table) PARAM(keys, API_SPLICE, .splice = &(table)), TOKEN
+#define KEYS(table) PARAM(keys, API_SPLICE, .splice = &(const ApiSplice){ .keys = sdn_##table }), TOKEN
 #define RANGES PARAM(dhcp_range, API_ARRAY, API_NAME("dhcp-range"), .optional = true, \
                      .doc = "Addresses for NICs, each range as start-address=FIRST,end-address=LAST.")
 #define VIEW \

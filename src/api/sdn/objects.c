@@ -231,18 +231,18 @@ save(SdnStore *store, SdnKind kind, GError **error)
 static bool
 set_value(SdnKind kind, QSection *section, const char *name, const char *value, GError **error)
 {
-    const SdnKey *key = sdn_key(kind, name);
+    const QKey *key = sdn_key(kind, name);
     g_autofree char *text = g_strstrip(g_strdup(value));
-    bool is_off = key->type == SDN_BOOLEAN && strcmp(text, "0") == 0;
+    bool is_off = key->kind == Q_KEY_BOOL && strcmp(text, "0") == 0;
 
     if (key->unsupported != NULL) {
         sdn_section_set(section, name, NULL);
         return *text == '\0' || is_off
                || api_blame(error, name, "%s are not supported", key->unsupported);
     }
-    g_autofree char *why = *text != '\0' ? sdn_key_complaint(key, text) : NULL;
-    if (why != NULL) {
-        return api_blame(error, name, "%s", why);
+    g_autoptr(GError) cause = NULL;
+    if (*text != '\0' && !q_key_check(key, text, &cause)) {
+        return api_blame(error, name, "%s", cause->message);
     }
     sdn_section_set(section, name, text);
     return true;

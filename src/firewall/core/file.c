@@ -82,7 +82,7 @@ parse_option(FwFile *file, char *code, FwItem *item)
         return;
     }
     item->value = keep(file, g_strchug(colon + 1));
-    const FwOption *option = fw_option_find(file->kind, item->name);
+    const QKey *option = fw_option_find(file->kind, item->name);
     if (option == NULL) {
         refuse(file, item, item->name, "unknown option '%s'", item->name);
         return;

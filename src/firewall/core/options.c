@@ -8,86 +8,171 @@
 #define INTEGER_MAX G_GINT64_CONSTANT(999999999999)
 #define ETHER_TYPES_MAX 50 /* they go into one nftables rule, which holds 128 expressions */
 
+static bool
+parse_policy(const char *text, FwVerdict *verdict)
+{
+    for (*verdict = FW_ACCEPT; *verdict <= FW_REJECT; (*verdict)++) {
+        if (g_ascii_strcasecmp(text, fw_verdict_name(*verdict)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+is_boolean(const char *value)
+{
+    return fw_number_parse(value, 1, &(int64_t){ 0 });
+}
+
+static bool
+is_integer(const char *value)
+{
+    return fw_number_parse(value, INTEGER_MAX, &(int64_t){ 0 });
+}
+
+static bool
+is_policy(const char *value)
+{
+    return parse_policy(value, &(FwVerdict){ 0 });
+}
+
+static bool
+is_forward_policy(const char *value)
+{
+    FwVerdict verdict;
+
+    return parse_policy(value, &verdict) && verdict != FW_REJECT;
+}
+
+static bool
+is_log_level(const char *value)
+{
+    return fw_log_level_parse(value) >= 0;
+}
+
+static bool
+are_helpers(const char *value)
+{
+    g_auto(GStrv) words = fw_option_list(value);
+    char **word = words;
+
+    while (*word != NULL && fw_helper_find(*word) != NULL) {
+        word++;
+    }
+    return *word == NULL;
+}
+
+static bool
+are_ether_types(const char *value)
+{
+    g_auto(GStrv) words = fw_option_list(value);
+    char **word = words;
+
+    while (*word != NULL && fw_ether_type_parse(*word, &(uint16_t){ 0 })) {
+        word++;
+    }
+    return *word == NULL && word - words <= ETHER_TYPES_MAX;
+}
+
 /* clang-format off */
-static const FwOption options[] = {
-    { FW_FILE_CLUSTER, "enable", FW_OPTION_INTEGER, "0",
-      "Turn the firewall on in the whole cluster. A value above 1 turns it on for 60 seconds.",
-      0, INTEGER_MAX },
-    { FW_FILE_CLUSTER, "policy_in", FW_OPTION_POLICY, "DROP",
-      "Verdict for packets to a host that no rule matches." },
-    { FW_FILE_CLUSTER, "policy_out", FW_OPTION_POLICY, "ACCEPT",
-      "Verdict for packets from a host that no rule matches." },
-    { FW_FILE_CLUSTER, "policy_forward", FW_OPTION_FORWARD_POLICY, "ACCEPT",
-      "Verdict for packets routed by a host that no rule matches." },
-    { FW_FILE_CLUSTER, "ebtables", FW_OPTION_BOOLEAN, "1",
-      "Check the ARP packets and Ethernet types that VMs send." },
-    { FW_FILE_CLUSTER, "log_ratelimit", FW_OPTION_RATE_LIMIT, "enable=1,rate=1/second,burst=5",
-      "Limit of log lines for each rule." },
+#define VALUE(KIND, test, text) KIND, .is_valid = (test), .expected = (text)
+#define BOOLEAN VALUE(Q_KEY_BOOL, is_boolean, "0 or 1")
+#define INTEGER VALUE(Q_KEY_INT, is_integer, "a number")
+#define POLICY VALUE(Q_KEY_STRING, is_policy, "ACCEPT, DROP or REJECT"), .words = "ACCEPT REJECT DROP"
+#define FORWARD_POLICY VALUE(Q_KEY_STRING, is_forward_policy, "ACCEPT or DROP"), .words = "ACCEPT DROP"
+#define LOG_LEVEL VALUE(Q_KEY_STRING, is_log_level, "one of " FW_LOG_LEVELS), .words = FW_LOG_LEVELS
+#define HELPERS VALUE(Q_KEY_STRING, are_helpers, "a list of amanda, ftp, irc, netbios-ns, pptp, sane, sip, snmp and tftp")
+#define ETHER_TYPES VALUE(Q_KEY_STRING, are_ether_types, "a list of at most 50 Ethernet types such as ARP or 0x88cc")
 
-    { FW_FILE_HOST, "enable", FW_OPTION_BOOLEAN, "1", "Filter the traffic of this host." },
-    { FW_FILE_HOST, "ndp", FW_OPTION_BOOLEAN, "1", "Accept IPv6 neighbor discovery." },
-    { FW_FILE_HOST, "nosmurfs", FW_OPTION_BOOLEAN, "1",
-      "Drop packets with a broadcast or multicast source address." },
-    { FW_FILE_HOST, "tcpflags", FW_OPTION_BOOLEAN, "0",
-      "Drop packets with an illegal combination of TCP flags." },
-    { FW_FILE_HOST, "log_level_in", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of incoming packets that the policy or the blacklist refuses." },
-    { FW_FILE_HOST, "log_level_out", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of outgoing packets that the policy refuses." },
-    { FW_FILE_HOST, "log_level_forward", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of routed packets that the policy refuses." },
-    { FW_FILE_HOST, "smurf_log_level", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of packets that nosmurfs drops." },
-    { FW_FILE_HOST, "tcp_flags_log_level", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of packets that tcpflags drops." },
-    { FW_FILE_HOST, "log_nf_conntrack", FW_OPTION_BOOLEAN, "0",
-      "Log the start and the end of each tracked connection." },
-    { FW_FILE_HOST, "nf_conntrack_allow_invalid", FW_OPTION_BOOLEAN, "0",
-      "Apply the rules to invalid forwarded and VM packets instead of dropping them." },
-    { FW_FILE_HOST, "nf_conntrack_max", FW_OPTION_INTEGER, "262144",
-      "Maximum number of tracked connections.", 32768, G_MAXINT32 },
-    { FW_FILE_HOST, "nf_conntrack_tcp_timeout_established", FW_OPTION_INTEGER, "432000",
-      "Seconds for which an idle TCP connection stays tracked.", 7875, G_MAXINT32 },
-    { FW_FILE_HOST, "nf_conntrack_tcp_timeout_syn_recv", FW_OPTION_INTEGER, "60",
-      "Seconds for which a half-open TCP connection stays tracked.", 30, 60 },
-    { FW_FILE_HOST, "nf_conntrack_helpers", FW_OPTION_HELPERS, "",
-      "Connection tracking helpers: amanda, ftp, irc, netbios-ns, pptp, sane, sip, snmp, tftp." },
-    { FW_FILE_HOST, "protection_synflood", FW_OPTION_BOOLEAN, "0",
-      "Limit the TCP SYNs from each source address." },
-    { FW_FILE_HOST, "protection_synflood_rate", FW_OPTION_INTEGER, "200",
-      "SYNs a second that one source may send.", 1, G_MAXINT32 },
-    { FW_FILE_HOST, "protection_synflood_burst", FW_OPTION_INTEGER, "1000",
-      "SYNs that one source may send at once.", 1, G_MAXINT32 },
-    { FW_FILE_HOST, "nftables", FW_OPTION_BOOLEAN, "0",
-      "Stored without effect: the firewall always uses nftables." },
-    { FW_FILE_HOST, "protection_limit", FW_OPTION_TEXT, "" },
+const QKey fw_cluster_options[] = {
+    { "enable", INTEGER, .standard = "0", Q_MIN(0),
+      .doc = "Turn the firewall on in the whole cluster. A value above 1 turns it on for 60 seconds." },
+    { "policy_in", POLICY, .standard = "DROP",
+      .doc = "Verdict for packets to a host that no rule matches." },
+    { "policy_out", POLICY, .standard = "ACCEPT",
+      .doc = "Verdict for packets from a host that no rule matches." },
+    { "policy_forward", FORWARD_POLICY, .standard = "ACCEPT",
+      .doc = "Verdict for packets routed by a host that no rule matches." },
+    { "ebtables", BOOLEAN, .standard = "1",
+      .doc = "Check the ARP packets and Ethernet types that VMs send." },
+    { "log_ratelimit", Q_KEY_STRING, .standard = "enable=1,rate=1/second,burst=5",
+      .doc = "Limit of log lines for each rule." },
+    { 0 },
+};
 
-    { FW_FILE_GUEST, "enable", FW_OPTION_BOOLEAN, "0",
-      "Apply the rules to the NICs that have firewall=1." },
-    { FW_FILE_GUEST, "policy_in", FW_OPTION_POLICY, "DROP",
-      "Verdict for packets to the VM that no rule matches." },
-    { FW_FILE_GUEST, "policy_out", FW_OPTION_POLICY, "ACCEPT",
-      "Verdict for packets from the VM that no rule matches." },
-    { FW_FILE_GUEST, "dhcp", FW_OPTION_BOOLEAN, "1", "Accept the VM's DHCP client traffic." },
-    { FW_FILE_GUEST, "ndp", FW_OPTION_BOOLEAN, "1", "Accept IPv6 neighbor discovery." },
-    { FW_FILE_GUEST, "radv", FW_OPTION_BOOLEAN, "0", "Let the VM send router advertisements." },
-    { FW_FILE_GUEST, "macfilter", FW_OPTION_BOOLEAN, "1",
-      "Drop frames that the VM sends from another MAC address than its NIC's." },
-    { FW_FILE_GUEST, "ipfilter", FW_OPTION_BOOLEAN, "0",
-      "Filter source addresses even on NICs without an IP set ipfilter-netN." },
-    { FW_FILE_GUEST, "log_level_in", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of incoming packets that the policy refuses." },
-    { FW_FILE_GUEST, "log_level_out", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of outgoing packets that the policy refuses." },
-    { FW_FILE_GUEST, "layer2_protocols", FW_OPTION_ETHER_TYPES, "" },
-    { FW_FILE_GUEST, "ips", FW_OPTION_BOOLEAN, "0" },
-    { FW_FILE_GUEST, "ips_queues", FW_OPTION_TEXT, "" },
+const QKey fw_host_options[] = {
+    { "enable", BOOLEAN, .standard = "1", .doc = "Filter the traffic of this host." },
+    { "ndp", BOOLEAN, .standard = "1", .doc = "Accept IPv6 neighbor discovery." },
+    { "nosmurfs", BOOLEAN, .standard = "1",
+      .doc = "Drop packets with a broadcast or multicast source address." },
+    { "tcpflags", BOOLEAN, .standard = "0",
+      .doc = "Drop packets with an illegal combination of TCP flags." },
+    { "log_level_in", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of incoming packets that the policy or the blacklist refuses." },
+    { "log_level_out", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of outgoing packets that the policy refuses." },
+    { "log_level_forward", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of routed packets that the policy refuses." },
+    { "smurf_log_level", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of packets that nosmurfs drops." },
+    { "tcp_flags_log_level", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of packets that tcpflags drops." },
+    { "log_nf_conntrack", BOOLEAN, .standard = "0",
+      .doc = "Log the start and the end of each tracked connection." },
+    { "nf_conntrack_allow_invalid", BOOLEAN, .standard = "0",
+      .doc = "Apply the rules to invalid forwarded and VM packets instead of dropping them." },
+    { "nf_conntrack_max", INTEGER, .standard = "262144", Q_MIN(32768), .max = G_MAXINT32,
+      .doc = "Maximum number of tracked connections." },
+    { "nf_conntrack_tcp_timeout_established", INTEGER, .standard = "432000", Q_MIN(7875), .max = G_MAXINT32,
+      .doc = "Seconds for which an idle TCP connection stays tracked." },
+    { "nf_conntrack_tcp_timeout_syn_recv", INTEGER, .standard = "60", Q_MIN(30), .max = 60,
+      .doc = "Seconds for which a half-open TCP connection stays tracked." },
+    { "nf_conntrack_helpers", HELPERS, .standard = "",
+      .doc = "Connection tracking helpers: amanda, ftp, irc, netbios-ns, pptp, sane, sip, snmp, tftp." },
+    { "protection_synflood", BOOLEAN, .standard = "0",
+      .doc = "Limit the TCP SYNs from each source address." },
+    { "protection_synflood_rate", INTEGER, .standard = "200", Q_MIN(1), .max = G_MAXINT32,
+      .doc = "SYNs a second that one source may send." },
+    { "protection_synflood_burst", INTEGER, .standard = "1000", Q_MIN(1), .max = G_MAXINT32,
+      .doc = "SYNs that one source may send at once." },
+    { "nftables", BOOLEAN, .standard = "0",
+      .doc = "Stored without effect: the firewall always uses nftables." },
+    { "protection_limit", Q_KEY_STRING, .standard = "" },
+    { 0 },
+};
 
-    { FW_FILE_VNET, "enable", FW_OPTION_BOOLEAN, "0", "Apply the rules to the vnet's traffic." },
-    { FW_FILE_VNET, "policy_forward", FW_OPTION_FORWARD_POLICY, "ACCEPT",
-      "Verdict for packets that no rule matches." },
-    { FW_FILE_VNET, "log_level_forward", FW_OPTION_LOG_LEVEL, "nolog",
-      "Log level of packets that the policy refuses." },
+const QKey fw_guest_options[] = {
+    { "enable", BOOLEAN, .standard = "0",
+      .doc = "Apply the rules to the NICs that have firewall=1." },
+    { "policy_in", POLICY, .standard = "DROP",
+      .doc = "Verdict for packets to the VM that no rule matches." },
+    { "policy_out", POLICY, .standard = "ACCEPT",
+      .doc = "Verdict for packets from the VM that no rule matches." },
+    { "dhcp", BOOLEAN, .standard = "1", .doc = "Accept the VM's DHCP client traffic." },
+    { "ndp", BOOLEAN, .standard = "1", .doc = "Accept IPv6 neighbor discovery." },
+    { "radv", BOOLEAN, .standard = "0", .doc = "Let the VM send router advertisements." },
+    { "macfilter", BOOLEAN, .standard = "1",
+      .doc = "Drop frames that the VM sends from another MAC address than its NIC's." },
+    { "ipfilter", BOOLEAN, .standard = "0",
+      .doc = "Filter source addresses even on NICs without an IP set ipfilter-netN." },
+    { "log_level_in", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of incoming packets that the policy refuses." },
+    { "log_level_out", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of outgoing packets that the policy refuses." },
+    { "layer2_protocols", ETHER_TYPES, .standard = "" },
+    { "ips", BOOLEAN, .standard = "0" },
+    { "ips_queues", Q_KEY_STRING, .standard = "" },
+    { 0 },
+};
+
+const QKey fw_vnet_options[] = {
+    { "enable", BOOLEAN, .standard = "0", .doc = "Apply the rules to the vnet's traffic." },
+    { "policy_forward", FORWARD_POLICY, .standard = "ACCEPT",
+      .doc = "Verdict for packets that no rule matches." },
+    { "log_level_forward", LOG_LEVEL, .standard = "nolog",
+      .doc = "Log level of packets that the policy refuses." },
+    { 0 },
 };
 
 static const QPropertyRow rate_limit_rows[] = {
@@ -98,21 +183,18 @@ static const QPropertyRow rate_limit_rows[] = {
 };
 /* clang-format on */
 
-const FwOption *
+const QKey *
 fw_option_find(FwFileKind file, const char *name)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
-        if (options[i].file == file && g_ascii_strcasecmp(options[i].name, name) == 0) {
-            return &options[i];
-        }
-    }
-    return NULL;
-}
+    static const QKey *const tables[] = {
+        [FW_FILE_CLUSTER] = fw_cluster_options,
+        [FW_FILE_HOST] = fw_host_options,
+        [FW_FILE_GUEST] = fw_guest_options,
+        [FW_FILE_VNET] = fw_vnet_options,
+    };
+    g_autofree char *lower = g_ascii_strdown(name, -1);
 
-const FwOption *
-fw_option_at(size_t n)
-{
-    return n < G_N_ELEMENTS(options) ? &options[n] : NULL;
+    return q_key_find(tables[file], NULL, lower);
 }
 
 char **
@@ -129,17 +211,6 @@ fw_option_list(const char *value)
     return g_strv_builder_end(words);
 }
 
-static bool
-parse_policy(const char *text, FwVerdict *verdict)
-{
-    for (*verdict = FW_ACCEPT; *verdict <= FW_REJECT; (*verdict)++) {
-        if (g_ascii_strcasecmp(text, fw_verdict_name(*verdict)) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static QPropertyString *
 parse_rate_limit(const char *value, GError **error)
 {
@@ -148,72 +219,25 @@ parse_rate_limit(const char *value, GError **error)
     return q_property_string_parse(rate_limit_rows, lower, Q_PROPERTY_STRICT, error);
 }
 
-static bool
-list_is_valid(FwOptionType type, const char *value)
-{
-    g_auto(GStrv) words = fw_option_list(value);
-    uint16_t number;
-
-    for (char **word = words; *word != NULL; word++) {
-        if (type == FW_OPTION_HELPERS ? fw_helper_find(*word) == NULL
-                                      : !fw_ether_type_parse(*word, &number)) {
-            return false;
-        }
-    }
-    return type == FW_OPTION_HELPERS || g_strv_length(words) <= ETHER_TYPES_MAX;
-}
-
-/* Returns: (nullable): what was expected instead of @value */
-static const char *
-expected_value(FwOptionType type, const char *value)
-{
-    int64_t number;
-    FwVerdict verdict;
-
-    switch (type) {
-    case FW_OPTION_BOOLEAN:
-        return fw_number_parse(value, 1, &number) ? NULL : "0 or 1";
-    case FW_OPTION_INTEGER:
-        return fw_number_parse(value, INTEGER_MAX, &number) ? NULL : "a number";
-    case FW_OPTION_POLICY:
-        return parse_policy(value, &verdict) ? NULL : "ACCEPT, DROP or REJECT";
-    case FW_OPTION_FORWARD_POLICY:
-        return parse_policy(value, &verdict) && verdict != FW_REJECT ? NULL : "ACCEPT or DROP";
-    case FW_OPTION_LOG_LEVEL:
-        return fw_log_level_parse(value) >= 0 ? NULL : "one of " FW_LOG_LEVELS;
-    case FW_OPTION_HELPERS:
-        return list_is_valid(type, value)
-                   ? NULL
-                   : "a list of amanda, ftp, irc, netbios-ns, pptp, sane, sip, snmp and tftp";
-    case FW_OPTION_ETHER_TYPES:
-        return list_is_valid(type, value)
-                   ? NULL
-                   : "a list of at most 50 Ethernet types such as ARP or 0x88cc";
-    default:
-        return NULL;
-    }
-}
-
 bool
-fw_option_check(const FwOption *option, const char *value, GError **error)
+fw_option_check(const QKey *option, const char *value, GError **error)
 {
-    if (option->type == FW_OPTION_RATE_LIMIT) {
+    if (strcmp(option->name, "log_ratelimit") == 0) {
         g_autoptr(QPropertyString) limit = parse_rate_limit(value, error);
         return limit != NULL || q_prefix_error(error, "invalid value of %s: ", option->name);
     }
-    const char *expected = expected_value(option->type, value);
-    if (expected == NULL) {
+    if (option->is_valid == NULL || option->is_valid(value)) {
         return true;
     }
     g_autofree char *shown = q_text_excerpt(value);
     return q_set_error(error, Q_ERROR_INVALID, "invalid value '%s' of %s: expected %s", shown,
-                       option->name, expected);
+                       option->name, option->expected);
 }
 
-static const FwOption *
+static const QKey *
 known_option(FwFileKind kind, const char *name)
 {
-    const FwOption *option = fw_option_find(kind, name);
+    const QKey *option = fw_option_find(kind, name);
 
     g_assert(option != NULL);
     return option;
@@ -224,16 +248,16 @@ fw_option_text(const FwFile *file, FwFileKind kind, const char *name)
 {
     const FwItem *item = file != NULL ? g_hash_table_lookup(file->option_names, name) : NULL;
 
-    return item != NULL ? item->value : known_option(kind, name)->fallback;
+    return item != NULL ? item->value : known_option(kind, name)->standard;
 }
 
 int64_t
 fw_option_int(const FwFile *file, FwFileKind kind, const char *name)
 {
-    const FwOption *option = known_option(kind, name);
+    const QKey *option = known_option(kind, name);
     int64_t number = g_ascii_strtoll(fw_option_text(file, kind, name), NULL, 10);
 
-    return option->type == FW_OPTION_INTEGER ? CLAMP(number, option->min, option->max) : number;
+    return option->max != 0 ? CLAMP(number, (int64_t)option->min, (int64_t)option->max) : number;
 }
 
 FwVerdict

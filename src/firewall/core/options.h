@@ -1,34 +1,15 @@
 #pragma once
+#include "base/key.h"
 #include "firewall/core/inputs.h"
 
 /* The options of each kind of file: one table for the parser, the API and the reference. */
+extern const QKey fw_cluster_options[], fw_host_options[], fw_guest_options[], fw_vnet_options[];
 
-typedef enum {
-    FW_OPTION_BOOLEAN, /* 0 or 1 */
-    FW_OPTION_INTEGER,
-    FW_OPTION_POLICY,
-    FW_OPTION_FORWARD_POLICY, /* has no REJECT */
-    FW_OPTION_LOG_LEVEL,
-    FW_OPTION_RATE_LIMIT,
-    FW_OPTION_HELPERS,
-    FW_OPTION_ETHER_TYPES,
-    FW_OPTION_TEXT,
-} FwOptionType;
+const QKey *fw_option_find(FwFileKind file, const char *name); /* in any case; or NULL */
+[[nodiscard]] bool fw_option_check(const QKey *option, const char *value, GError **error);
 
-typedef struct {
-    FwFileKind file;
-    const char *name;
-    FwOptionType type;
-    const char *fallback; /* the default */
-    const char *doc;      /* NULL: the option cannot be set through the API */
-    int64_t min, max;     /* of an integer; a value outside them in a file counts as the bound */
-} FwOption;
-
-const FwOption *fw_option_find(FwFileKind file, const char *name); /* in any case; or NULL */
-const FwOption *fw_option_at(size_t n);                            /* NULL after the last */
-[[nodiscard]] bool fw_option_check(const FwOption *option, const char *value, GError **error);
-
-/* The value in @file (nullable), or the default if it is absent or invalid. */
+/* The value in @file (nullable), or the default if it is absent or invalid. An integer
+ * outside its bounds counts as the bound. */
 const char *fw_option_text(const FwFile *file, FwFileKind kind, const char *name);
 int64_t fw_option_int(const FwFile *file, FwFileKind kind, const char *name);
 FwVerdict fw_option_policy(const FwFile *file, FwFileKind kind, const char *name);

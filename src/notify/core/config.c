@@ -149,7 +149,7 @@ notify_config_origin(const NotifyConfig *config, const QSection *section)
 }
 
 static void
-put_list(JsonObject *row, const QSection *section, const NotifyKey *key)
+put_list(JsonObject *row, const QSection *section, const QKey *key)
 {
     g_auto(GStrv) list = q_section_get_all(section, key->name);
     JsonArray *array = json_array_new();
@@ -157,7 +157,7 @@ put_list(JsonObject *row, const QSection *section, const NotifyKey *key)
     for (char **entry = list; *entry != NULL; entry++) {
         g_autofree char *name = NULL, *value = NULL;
 
-        if (!key->is_private) {
+        if (!key->secret) {
             json_array_add_string_element(array, *entry);
         } else if (notify_pair_parse(*entry, &name, &value, NULL)) {
             g_autofree char *shown = g_strconcat("name=", name, NULL);
@@ -173,21 +173,21 @@ notify_config_row(const NotifyConfig *config, const QSection *section)
     JsonObject *row = json_object_new();
 
     json_object_set_string_member(row, "name", q_section_id(section));
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        const QSection *source = key->is_private ? notify_config_private(config, section) : section;
+    for (const QKey *key = notify_keys; key->name != NULL; key++) {
+        const QSection *source = key->secret ? notify_config_private(config, section) : section;
         const char *value = source != NULL ? q_section_get(source, key->name, NULL) : NULL;
 
-        if (value == NULL || !q_is_word_of(key->types, q_section_type(section))) {
+        if (value == NULL || !q_key_is_of(key, q_section_type(section))) {
             continue;
         }
-        if (key->kind == NOTIFY_KEY_LIST) {
+        if (key->kind == Q_KEY_LINES) {
             put_list(row, source, key);
-        } else if (key->kind == NOTIFY_KEY_BOOL) {
+        } else if (key->kind == Q_KEY_BOOL) {
             json_object_set_int_member(row, key->name,
                                        q_section_get_bool(source, key->name, false));
-        } else if (key->kind == NOTIFY_KEY_INT) {
+        } else if (key->kind == Q_KEY_INT) {
             json_object_set_int_member(row, key->name, q_section_get_int(source, key->name, 0));
-        } else if (!key->is_private) {
+        } else if (!key->secret) {
             json_object_set_string_member(row, key->name, value);
         }
     }
@@ -198,9 +198,9 @@ notify_config_row(const NotifyConfig *config, const QSection *section)
 
 /* The section that stores @key of @section, which is in the file; created if it is missing. */
 static QSection *
-home_of(NotifyConfig *config, QSection *section, const NotifyKey *key)
+home_of(NotifyConfig *config, QSection *section, const QKey *key)
 {
-    QSection *home = key->is_private ? find_twin(config->private_file, section) : section;
+    QSection *home = key->secret ? find_twin(config->private_file, section) : section;
 
     if (home == NULL) {
         q_section_config_remove(config->private_file, q_section_id(section));
@@ -252,7 +252,7 @@ keep_secrets(char **entries, const QSection *home, GError **error)
 }
 
 static bool
-check_elements(const NotifyConfig *config, const NotifyKey *key, char **elements, GError **error)
+check_elements(const NotifyConfig *config, const QKey *key, char **elements, GError **error)
 {
     for (; *elements != NULL; elements++) {
         g_autoptr(GError) cause = NULL;
@@ -280,7 +280,7 @@ without_empty(char **elements)
 }
 
 static bool
-set_key(NotifyConfig *config, QSection *section, const NotifyKey *key, char **given, GError **error)
+set_key(NotifyConfig *config, QSection *section, const QKey *key, char **given, GError **error)
 {
     g_auto(GStrv) elements = without_empty(given);
     QSection *home = home_of(config, section, key);
@@ -289,9 +289,9 @@ set_key(NotifyConfig *config, QSection *section, const NotifyKey *key, char **gi
         || (strcmp(key->name, "secret") == 0 && !keep_secrets(elements, home, error))) {
         return false;
     }
-    if (key->kind == NOTIFY_KEY_LIST) {
+    if (key->kind == Q_KEY_LINES) {
         q_section_set_all(home, key->name, (const char *const *)elements);
-    } else if (key->kind == NOTIFY_KEY_BOOL) {
+    } else if (key->kind == Q_KEY_BOOL) {
         q_section_set(home, key->name, g_strcmp0(elements[0], "1") == 0 ? "true" : "false");
     } else {
         q_section_set(home, key->name, elements[0]);
@@ -304,15 +304,16 @@ check_complete(const NotifyConfig *config, const QSection *section, GError **err
 {
     const char *type = q_section_type(section);
 
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        const QSection *home = key->is_private ? notify_config_private(config, section) : section;
+    for (const QKey *key = notify_keys; key->name != NULL; key++) {
+        const QSection *home = key->secret ? notify_config_private(config, section) : section;
 
-        if (key->required != NULL && q_is_word_of(key->required, type)
+        if (q_key_is_required(key, type)
             && (home == NULL || q_section_get(home, key->name, NULL) == NULL)) {
             return q_error_blame(error, key->name, "a target of type %s needs this value", type);
         }
     }
-    if (notify_key_find(type, "mailto") != NULL && q_section_get(section, "mailto", NULL) == NULL
+    if (q_key_find(notify_keys, type, "mailto") != NULL
+        && q_section_get(section, "mailto", NULL) == NULL
         && q_section_get(section, "mailto-user", NULL) == NULL) {
         return q_error_blame(error, "mailto",
                              "at least one recipient is required, in mailto or "
@@ -327,7 +328,7 @@ set_values(NotifyConfig *config, QSection *section, GHashTable *values, GError *
     g_autoptr(GPtrArray) names = q_sorted_keys(values);
 
     for (guint i = 0; i < names->len; i++) {
-        const NotifyKey *key = notify_key_find(q_section_type(section), names->pdata[i]);
+        const QKey *key = q_key_find(notify_keys, q_section_type(section), names->pdata[i]);
 
         g_assert(key != NULL); /* the API's schema lists the same keys */
         if (!set_key(config, section, key, g_hash_table_lookup(values, key->name), error)) {
@@ -379,7 +380,7 @@ notify_config_update(NotifyConfig *config, const char *type, const char *name, G
     }
     QSection *section = writable(config, found);
     for (; delete != NULL && *delete != NULL; delete ++) {
-        const NotifyKey *key = notify_key_find(type, *delete);
+        const QKey *key = q_key_find(notify_keys, type, *delete);
 
         if (key == NULL) {
             return q_error_blame(error, "delete", "type %s has no option '%s'", type, *delete);

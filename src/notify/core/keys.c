@@ -132,47 +132,36 @@ check_secret(const char *key, const char *entry, GError **error)
 }
 
 /* clang-format off */
-const NotifyKey notify_keys[] = {
-    { "comment",        ALL_TYPES },
-    { "disable",        ALL_TYPES,      NOTIFY_KEY_BOOL },
-    { "author",         MAIL_TYPES },
-    { "from-address",   MAIL_TYPES,     .required = "smtp", .check = check_address },
-    { "mailto",         MAIL_TYPES,     NOTIFY_KEY_LIST, .check = check_address },
-    { "mailto-user",    MAIL_TYPES,     NOTIFY_KEY_LIST },
-    { "server",         "smtp",         .required = "smtp", .check = check_host },
-    { "port",           "smtp",         NOTIFY_KEY_INT },
-    { "mode",           "smtp matcher" },
-    { "username",       "smtp" },
-    { "password",       "smtp",         .is_private = true },
-    { "server",         "gotify",       .required = "gotify", .check = check_http_url },
-    { "token",          "gotify",       .required = "gotify", .is_private = true },
-    { "url",            "webhook",      .required = "webhook", .check = check_url_template },
-    { "method",         "webhook",      .required = "webhook" },
-    { "body",           "webhook",      .check = check_body },
-    { "header",         "webhook",      NOTIFY_KEY_LIST, .check = check_header },
-    { "secret",         "webhook",      NOTIFY_KEY_LIST, .is_private = true, .check = check_secret },
-    { "invert-match",   NOTIFY_MATCHER, NOTIFY_KEY_BOOL },
-    { "match-calendar", NOTIFY_MATCHER, NOTIFY_KEY_LIST, .check = notify_matcher_check_entry },
-    { "match-field",    NOTIFY_MATCHER, NOTIFY_KEY_LIST, .check = notify_matcher_check_entry },
-    { "match-severity", NOTIFY_MATCHER, NOTIFY_KEY_LIST, .check = notify_matcher_check_entry },
-    { "target",         NOTIFY_MATCHER, NOTIFY_KEY_LIST },
+const QKey notify_keys[] = {
+    { "comment",        Q_KEY_STRING, ALL_TYPES },
+    { "disable",        Q_KEY_BOOL,   ALL_TYPES },
+    { "author",         Q_KEY_STRING, MAIL_TYPES },
+    { "from-address",   Q_KEY_STRING, MAIL_TYPES, "smtp", .check = check_address },
+    { "mailto",         Q_KEY_LINES,  MAIL_TYPES, .check = check_address },
+    { "mailto-user",    Q_KEY_LINES,  MAIL_TYPES },
+    { "server",         Q_KEY_STRING, "smtp", "smtp", .check = check_host },
+    { "port",           Q_KEY_INT,    "smtp" },
+    { "mode",           Q_KEY_STRING, "smtp matcher" },
+    { "username",       Q_KEY_STRING, "smtp" },
+    { "password",       Q_KEY_STRING, "smtp", .secret = true },
+    { "server",         Q_KEY_STRING, "gotify", "gotify", .check = check_http_url },
+    { "token",          Q_KEY_STRING, "gotify", "gotify", .secret = true },
+    { "url",            Q_KEY_STRING, "webhook", "webhook", .check = check_url_template },
+    { "method",         Q_KEY_STRING, "webhook", "webhook" },
+    { "body",           Q_KEY_STRING, "webhook", .check = check_body },
+    { "header",         Q_KEY_LINES,  "webhook", .check = check_header },
+    { "secret",         Q_KEY_LINES,  "webhook", .secret = true, .check = check_secret },
+    { "invert-match",   Q_KEY_BOOL,   NOTIFY_MATCHER },
+    { "match-calendar", Q_KEY_LINES,  NOTIFY_MATCHER, .check = notify_matcher_check_entry },
+    { "match-field",    Q_KEY_LINES,  NOTIFY_MATCHER, .check = notify_matcher_check_entry },
+    { "match-severity", Q_KEY_LINES,  NOTIFY_MATCHER, .check = notify_matcher_check_entry },
+    { "target",         Q_KEY_LINES,  NOTIFY_MATCHER },
     { 0 },
 };
 /* clang-format on */
 
-const NotifyKey *
-notify_key_find(const char *type, const char *name)
-{
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        if (strcmp(key->name, name) == 0 && q_is_word_of(key->types, type)) {
-            return key;
-        }
-    }
-    return NULL;
-}
-
 bool
-notify_key_check(const NotifyKey *key, const char *value, GError **error)
+notify_key_check(const QKey *key, const char *value, GError **error)
 {
     if (key->check != NULL && !key->check(key->name, value, error)) {
         return false;

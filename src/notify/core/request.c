@@ -25,8 +25,8 @@ option(const Build *build, const char *key, const char *fallback)
 static bool
 check_target(const QSection *target, GError **error)
 {
-    for (const NotifyKey *key = notify_keys; key->name != NULL; key++) {
-        if (key->is_private || notify_key_find(q_section_type(target), key->name) != key) {
+    for (const QKey *key = notify_keys; key->name != NULL; key++) {
+        if (key->secret || q_key_find(notify_keys, q_section_type(target), key->name) != key) {
             continue;
         }
         g_auto(GStrv) values = q_section_get_all(target, key->name);

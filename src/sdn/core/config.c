@@ -222,19 +222,19 @@ sdn_config_restore(const SdnConfig *config, SdnKind kind, QSectionConfig *file)
 /* ------------------------------------------------------------------ comparing */
 
 static char *
-canonical(const SdnKey *key, const char *value)
+canonical(const QKey *key, const char *value)
 {
     bool on;
     gint64 number;
 
-    if (key->type == SDN_BOOLEAN && q_parse_bool(value, &on)) {
+    if (key->kind == Q_KEY_BOOL && q_parse_bool(value, &on)) {
         return g_strdup(on ? "1" : "0");
     }
-    if (key->type == SDN_INTEGER
+    if (key->kind == Q_KEY_INT
         && g_ascii_string_to_signed(value, 10, 0, G_MAXINT64, &number, NULL)) {
         return g_strdup_printf("%" G_GINT64_FORMAT, number);
     }
-    if (key->type != SDN_NODE_SET) {
+    if (key->kind != Q_KEY_SET) {
         return g_strdup(value);
     }
     g_auto(GStrv) nodes = q_split_list(value);
@@ -254,7 +254,7 @@ config_same_value(const SdnItem *a, const SdnItem *b, const char *key)
     if (g_strcmp0(left, right) == 0) {
         return true;
     }
-    const SdnKey *row = sdn_key(a->kind, key);
+    const QKey *row = sdn_key(a->kind, key);
     if (left == NULL || right == NULL || row == NULL) {
         return false;
     }

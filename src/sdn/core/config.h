@@ -50,7 +50,7 @@ bool sdn_config_equal_on(const SdnConfig *a, const SdnConfig *b, const char *nod
  *  unchanged values stay. */
 void sdn_config_restore(const SdnConfig *config, SdnKind kind, QSectionConfig *file);
 
-/** sdn_section_set: as q_section_set(), but splits a value of SDN_LINES into its lines */
+/** sdn_section_set: as q_section_set(), but splits a value of Q_KEY_LINES into its lines */
 void sdn_section_set(QSection *section, const char *key, const char *value);
 
 /* ------------------------------------------------------------------ items */

@@ -55,9 +55,9 @@ read_item(SdnConfig *config, SdnKind kind, const char *id, JsonObject *object)
     g_autoptr(GList) keys = json_object_get_members(object);
 
     for (GList *key = keys; item != NULL && key != NULL; key = key->next) {
-        const SdnKey *row = sdn_key(kind, key->data);
+        const QKey *row = sdn_key(kind, key->data);
         g_autofree char *value = value_text(json_object_get_member(object, key->data),
-                                            row != NULL && row->type == SDN_LINES ? '\n' : ',');
+                                            row != NULL && row->kind == Q_KEY_LINES ? '\n' : ',');
 
         if (*value != '\0' && !q_is_word_of("type digest", key->data)) {
             g_hash_table_insert(item->values, g_strdup(key->data), g_steal_pointer(&value));
@@ -161,21 +161,21 @@ ranges(const char *value, Form form)
 static JsonNode *
 value_json(const SdnItem *item, const char *name, Form form)
 {
-    const SdnKey *key = sdn_key(item->kind, name);
-    SdnValueType type = key != NULL ? key->type : SDN_TEXT;
+    const QKey *key = sdn_key(item->kind, name);
+    QKeyKind type = key != NULL ? key->kind : Q_KEY_STRING;
     const char *value = sdn_get(item, name);
     bool on;
 
-    if (type == SDN_BOOLEAN && q_parse_bool(value, &on)) {
+    if (type == Q_KEY_BOOL && q_parse_bool(value, &on)) {
         return q_json_node_int(on);
     }
-    if (type == SDN_INTEGER && sdn_get_int(item, name, -1) >= 0) {
+    if (type == Q_KEY_INT && sdn_get_int(item, name, -1) >= 0) {
         return q_json_node_int(sdn_get_int(item, name, 0));
     }
-    if (type == SDN_NODE_SET && form == FOR_FILE) {
+    if (type == Q_KEY_SET && form == FOR_FILE) {
         return node_set(value);
     }
-    return type == SDN_LINES ? ranges(value, form) : q_json_node_string(value);
+    return type == Q_KEY_LINES ? ranges(value, form) : q_json_node_string(value);
 }
 
 static JsonObject *

@@ -135,97 +135,98 @@ sdn_range_parse(const char *text, SdnRange *range)
 #define NAME_RULE "2 to 8 letters and digits that begin with a letter"
 #define NAME .is_valid = is_name, .expected = NAME_RULE
 #define CONTROLLER_RULE "2 to 64 letters, digits, '-' and '_' that begin with a letter"
-#define DNS .unsupported = "DNS plug-ins", .ignored = true
+#define UNSUPPORTED(feature) .unsupported = (feature), .doc = "Not supported."
+#define DNS UNSUPPORTED("DNS plug-ins"), .is_tolerated = true
 
+/* A vnet's zone, a subnet's vnet and its ranges have parameters of their own, and so no .doc. */
 /* clang-format off */
-static const SdnKey zone_keys[] = {
-    { "nodes", SDN_NODE_SET, NODE, .doc = "Nodes that have the zone. Default: all." },
-    { "mtu", SDN_INTEGER, .min = SDN_MTU_MIN, .max = 65520,
+const QKey sdn_zone_keys[] = {
+    { "nodes", Q_KEY_SET, NODE, .doc = "Nodes that have the zone. Default: all." },
+    { "mtu", Q_KEY_INT, Q_MIN(SDN_MTU_MIN), .max = 65520,
       .doc = "MTU of the zone's vnets. Default: the largest that all its nodes can carry." },
     { "ipam", .doc = "IPAM that manages the zone's addresses. Only 'pve' is supported." },
-    { "dhcp", SDN_TEXT, "simple", .words = "dnsmasq", .doc = "DHCP server of a simple zone." },
-    { "bridge", SDN_TEXT, "vlan qinq", "vlan qinq", INTERFACE,
+    { "dhcp", Q_KEY_STRING, "simple", .words = "dnsmasq", .doc = "DHCP server of a simple zone." },
+    { "bridge", Q_KEY_STRING, "vlan qinq", "vlan qinq", INTERFACE,
       .doc = "Bridge that carries a vlan or qinq zone on each node." },
-    { "bridge-disable-mac-learning", SDN_BOOLEAN, "vlan qinq evpn",
+    { "bridge-disable-mac-learning", Q_KEY_BOOL, "vlan qinq evpn",
       .doc = "Learn no MAC addresses from VMs; use the configured address of each NIC." },
-    { "tag", SDN_INTEGER, "qinq", "qinq", .min = 1, .max = SDN_VLAN_MAX,
+    { "tag", Q_KEY_INT, "qinq", "qinq", Q_MIN(1), .max = SDN_VLAN_MAX,
       .doc = "Outer VLAN of a qinq zone." },
-    { "vlan-protocol", SDN_TEXT, "qinq", .words = "802.1q 802.1ad", .fallback = "802.1q",
+    { "vlan-protocol", Q_KEY_STRING, "qinq", .words = "802.1q 802.1ad", .standard = "802.1q",
       .doc = "Protocol of the outer VLAN." },
-    { "peers", SDN_LIST, "vxlan", "vxlan", ADDRESS,
+    { "peers", Q_KEY_LIST, "vxlan", "vxlan", ADDRESS,
       .doc = "Tunnel addresses of all members of a vxlan zone." },
-    { "vxlan-port", SDN_INTEGER, "vxlan evpn", .min = 1, .max = 65535, .fallback = "4789",
+    { "vxlan-port", Q_KEY_INT, "vxlan evpn", Q_MIN(1), .max = 65535, .standard = "4789",
       .doc = "UDP port of the tunnels." },
-    { "controller", SDN_TEXT, "evpn", "evpn", .is_valid = is_controller, .expected = CONTROLLER_RULE,
+    { "controller", Q_KEY_STRING, "evpn", "evpn", .is_valid = is_controller, .expected = CONTROLLER_RULE,
       .doc = "Controller of an evpn zone." },
-    { "vrf-vxlan", SDN_INTEGER, "evpn", "evpn", .min = 1, .max = SDN_VNI_MAX,
+    { "vrf-vxlan", Q_KEY_INT, "evpn", "evpn", Q_MIN(1), .max = SDN_VNI_MAX,
       .doc = "VNI for routing between the vnets of an evpn zone." },
-    { "mac", SDN_TEXT, "evpn", .is_valid = is_mac, .expected = "a unicast MAC address",
+    { "mac", Q_KEY_STRING, "evpn", .is_valid = is_mac, .expected = "a unicast MAC address",
       .doc = "MAC address of the gateways of an evpn zone. Default: generated." },
-    { "exitnodes", SDN_NODE_SET, "evpn", NODE,
+    { "exitnodes", Q_KEY_SET, "evpn", NODE,
       .doc = "Nodes that route between an evpn zone and other networks." },
-    { "exitnodes-primary", SDN_TEXT, "evpn", NODE, .doc = "The preferred exit node." },
-    { "advertise-subnets", SDN_BOOLEAN, "evpn", .doc = "Announce the zone's subnets as routes." },
-    { "disable-arp-nd-suppression", SDN_BOOLEAN, "evpn",
+    { "exitnodes-primary", Q_KEY_STRING, "evpn", NODE, .doc = "The preferred exit node." },
+    { "advertise-subnets", Q_KEY_BOOL, "evpn", .doc = "Announce the zone's subnets as routes." },
+    { "disable-arp-nd-suppression", Q_KEY_BOOL, "evpn",
       .doc = "Send ARP and neighbour discovery through the tunnels." },
-    { "rt-import", SDN_LIST, "evpn", .is_valid = is_route_target, .expected = "ASN:NUMBER",
+    { "rt-import", Q_KEY_LIST, "evpn", .is_valid = is_route_target, .expected = "ASN:NUMBER",
       .doc = "More route targets to import." },
-    { "exitnodes-local-routing", SDN_BOOLEAN, .unsupported = "local routes on exit nodes" },
-    { "fabric", .unsupported = "fabrics" },
-    { "dp-id", SDN_INTEGER, .unsupported = "faucet zones" },
+    { "exitnodes-local-routing", Q_KEY_BOOL, UNSUPPORTED("local routes on exit nodes") },
+    { "fabric", UNSUPPORTED("fabrics") },
+    { "dp-id", Q_KEY_INT, UNSUPPORTED("faucet zones") },
     { "dns", DNS },
     { "dnszone", DNS },
     { "reversedns", DNS },
     { 0 },
 };
 
-static const SdnKey vnet_keys[] = {
-    { "zone", .required = "vnet", NAME, .doc = "Zone of the vnet." },
-    { "tag", SDN_INTEGER, .min = 1, .max = SDN_VNI_MAX, .doc = "VLAN or VNI." },
+const QKey sdn_vnet_keys[] = {
+    { "zone", .required = "vnet", NAME },
+    { "tag", Q_KEY_INT, Q_MIN(1), .max = SDN_VNI_MAX, .doc = "VLAN or VNI." },
     { "alias", .is_valid = is_alias, .expected = "one line of at most 256 characters",
       .doc = "Free-form description." },
-    { "vlanaware", SDN_BOOLEAN, .doc = "VMs may use VLAN tags inside the vnet." },
-    { "isolate-ports", SDN_BOOLEAN, .doc = "VMs on the same node cannot reach each other." },
+    { "vlanaware", Q_KEY_BOOL, .doc = "VMs may use VLAN tags inside the vnet." },
+    { "isolate-ports", Q_KEY_BOOL, .doc = "VMs on the same node cannot reach each other." },
     { 0 },
 };
 
-static const SdnKey subnet_keys[] = {
-    { "vnet", .required = "subnet", NAME, .doc = "Vnet of the subnet." },
+const QKey sdn_subnet_keys[] = {
+    { "vnet", .required = "subnet", NAME },
     { "gateway", ADDRESS, .doc = "Gateway address. In simple and evpn zones each node has it." },
-    { "snat", SDN_BOOLEAN, .doc = "Masquerade traffic that leaves the zone." },
-    { "dhcp-range", SDN_LINES, .is_valid = is_range,
-      .expected = "start-address=FIRST,end-address=LAST in ascending order",
-      .doc = "Addresses for NICs: start-address=FIRST,end-address=LAST." },
+    { "snat", Q_KEY_BOOL, .doc = "Masquerade traffic that leaves the zone." },
+    { "dhcp-range", Q_KEY_LINES, .is_valid = is_range,
+      .expected = "start-address=FIRST,end-address=LAST in ascending order" },
     { "dhcp-dns-server", ADDRESS, .doc = "DNS server that DHCP offers. Default: the gateway." },
     { "dnszoneprefix", DNS },
     { 0 },
 };
 
-static const SdnKey controller_keys[] = {
-    { "asn", SDN_INTEGER, NULL, "evpn bgp", .min = 1, .max = G_MAXUINT32,
+const QKey sdn_controller_keys[] = {
+    { "asn", Q_KEY_INT, NULL, "evpn bgp", Q_MIN(1), .max = G_MAXUINT32,
       .doc = "Autonomous system number." },
-    { "peers", SDN_LIST, NULL, "evpn bgp", ADDRESS, .doc = "Addresses of the BGP peers." },
-    { "node", SDN_TEXT, "bgp", "bgp", NODE, .doc = "Node of a bgp controller." },
-    { "ebgp", SDN_BOOLEAN, "bgp", .doc = "The peers are in other autonomous systems." },
-    { "ebgp-multihop", SDN_INTEGER, "bgp", .min = 1, .max = 255, .doc = "Most hops to a peer." },
-    { "loopback", SDN_TEXT, "bgp", INTERFACE,
+    { "peers", Q_KEY_LIST, NULL, "evpn bgp", ADDRESS, .doc = "Addresses of the BGP peers." },
+    { "node", Q_KEY_STRING, "bgp", "bgp", NODE, .doc = "Node of a bgp controller." },
+    { "ebgp", Q_KEY_BOOL, "bgp", .doc = "The peers are in other autonomous systems." },
+    { "ebgp-multihop", Q_KEY_INT, "bgp", Q_MIN(1), .max = 255, .doc = "Most hops to a peer." },
+    { "loopback", Q_KEY_STRING, "bgp", INTERFACE,
       .doc = "Interface whose address is the router ID and the tunnel address." },
-    { "bgp-multipath-as-path-relax", SDN_BOOLEAN, "bgp",
+    { "bgp-multipath-as-path-relax", Q_KEY_BOOL, "bgp",
       .doc = "Share traffic between paths through different autonomous systems." },
-    { "fabric", .unsupported = "fabrics" },
-    { "route-map-in", .unsupported = "route maps" },
-    { "route-map-out", .unsupported = "route maps" },
-    { "isis-domain", .unsupported = "isis controllers" },
-    { "isis-ifaces", .unsupported = "isis controllers" },
-    { "isis-net", .unsupported = "isis controllers" },
+    { "fabric", UNSUPPORTED("fabrics") },
+    { "route-map-in", UNSUPPORTED("route maps") },
+    { "route-map-out", UNSUPPORTED("route maps") },
+    { "isis-domain", UNSUPPORTED("isis controllers") },
+    { "isis-ifaces", UNSUPPORTED("isis controllers") },
+    { "isis-net", UNSUPPORTED("isis controllers") },
     { 0 },
 };
 
 static const SdnSchema schemas[SDN_KINDS] = {
-    [SDN_ZONE] = { "zone", "zones", "sdn/zones.cfg", "simple vlan qinq vxlan evpn", "faucet", zone_keys },
-    [SDN_VNET] = { "vnet", "vnets", "sdn/vnets.cfg", "vnet", "", vnet_keys },
-    [SDN_SUBNET] = { "subnet", "subnets", "sdn/subnets.cfg", "subnet", "", subnet_keys },
-    [SDN_CONTROLLER] = { "controller", "controllers", "sdn/controllers.cfg", "evpn bgp", "isis faucet", controller_keys },
+    [SDN_ZONE] = { "zone", "zones", "sdn/zones.cfg", "simple vlan qinq vxlan evpn", "faucet", sdn_zone_keys },
+    [SDN_VNET] = { "vnet", "vnets", "sdn/vnets.cfg", "vnet", "", sdn_vnet_keys },
+    [SDN_SUBNET] = { "subnet", "subnets", "sdn/subnets.cfg", "subnet", "", sdn_subnet_keys },
+    [SDN_CONTROLLER] = { "controller", "controllers", "sdn/controllers.cfg", "evpn bgp", "isis faucet", sdn_controller_keys },
 };
 /* clang-format on */
 
@@ -235,15 +236,10 @@ sdn_schema(SdnKind kind)
     return &schemas[kind];
 }
 
-const SdnKey *
+const QKey *
 sdn_key(SdnKind kind, const char *name)
 {
-    for (const SdnKey *key = schemas[kind].keys; key->name != NULL; key++) {
-        if (strcmp(key->name, name) == 0) {
-            return key;
-        }
-    }
-    return NULL;
+    return q_key_find(schemas[kind].keys, NULL, name);
 }
 
 /* ------------------------------------------------------------------ checks */
@@ -254,45 +250,6 @@ complaint(const char *value, const char *expected)
     g_autofree char *excerpt = q_text_excerpt(value);
 
     return g_strdup_printf("expected %s, got '%s'", expected, excerpt);
-}
-
-static char *
-elements_complaint(const SdnKey *key, const char *value)
-{
-    g_auto(GStrv) parts =
-        key->type == SDN_LINES ? g_strsplit(value, "\n", -1) : q_split_list(value);
-
-    for (char **part = parts; *part != NULL; part++) {
-        if (!key->is_valid(*part)) {
-            return complaint(*part, key->expected);
-        }
-    }
-    return parts[0] == NULL ? complaint(value, key->expected) : NULL;
-}
-
-char *
-sdn_key_complaint(const SdnKey *key, const char *value)
-{
-    bool on;
-
-    if (key->type == SDN_BOOLEAN) {
-        return q_parse_bool(value, &on) ? NULL : complaint(value, "0 or 1");
-    }
-    if (key->type == SDN_INTEGER) {
-        g_autofree char *expected = g_strdup_printf(
-            "a number from %" G_GINT64_FORMAT " to %" G_GINT64_FORMAT, key->min, key->max);
-        return g_ascii_string_to_signed(value, 10, key->min, key->max, NULL, NULL)
-                   ? NULL
-                   : complaint(value, expected);
-    }
-    if (key->type != SDN_TEXT) {
-        return elements_complaint(key, value);
-    }
-    if (key->words != NULL && !q_is_word_of(key->words, value)) {
-        g_autofree char *expected = g_strdup_printf("one of: %s", key->words);
-        return complaint(value, expected);
-    }
-    return key->is_valid == NULL || key->is_valid(value) ? NULL : complaint(value, key->expected);
 }
 
 /* The kernel refuses the first three as device names, and the others are those of VMs' ports. */

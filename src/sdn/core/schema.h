@@ -1,6 +1,6 @@
 #pragma once
-#include "base/error.h"
 #include "base/ip.h"
+#include "base/key.h"
 
 /* The objects of the SDN configuration and their options: one table for files, API and checks. */
 
@@ -16,43 +16,22 @@ enum { SDN_KINDS = SDN_CONTROLLER + 1 };
 
 enum { SDN_VLAN_MAX = 4094, SDN_VNI_MAX = 16777215, SDN_VXLAN_PORT = 4789, SDN_MTU_MIN = 576 };
 
-typedef enum {
-    SDN_TEXT,
-    SDN_BOOLEAN,
-    SDN_INTEGER,
-    SDN_LIST,     /* separated by commas, kept as given */
-    SDN_NODE_SET, /* likewise, but an object in the running configuration */
-    SDN_LINES,    /* repeated in the file; its values are joined by newlines */
-} SdnValueType;
-
-typedef struct {
-    const char *name; /* NULL ends the table */
-    SdnValueType type;
-    const char *types;    /* of the objects that take it, blank separated; NULL: all */
-    const char *required; /* likewise; NULL: none */
-    const char *doc;
-    int64_t min, max;
-    const char *words;                 /* the allowed values, blank separated */
-    bool (*is_valid)(const char *one); /* of the value, or of each element */
-    const char *expected;              /* what is_valid() accepts */
-    const char *fallback;              /* the default, for the reference */
-    const char *unsupported;           /* the feature that it belongs to, which we do not have */
-    bool ignored;                      /* the object works without that feature */
-} SdnKey;
+/* A Q_KEY_SET is an object in the running configuration. The values of Q_KEY_LINES are joined by
+ * line breaks. */
+extern const QKey sdn_zone_keys[], sdn_vnet_keys[], sdn_subnet_keys[], sdn_controller_keys[];
 
 typedef struct {
     const char *noun;                      /* "zone"; also the name of its ID in the API */
     const char *plural;                    /* "zones": its member of the running configuration */
     const char *path;                      /* of the pending file */
     const char *types, *unsupported_types; /* blank separated */
-    const SdnKey *keys;
+    const QKey *keys;
 } SdnSchema;
 
 const SdnSchema *sdn_schema(SdnKind kind);
-const SdnKey *sdn_key(SdnKind kind, const char *name); /* or NULL */
+const QKey *sdn_key(SdnKind kind, const char *name); /* or NULL */
 
-/* Each returns NULL for a valid value, and otherwise the reason (transfer full). */
-char *sdn_key_complaint(const SdnKey *key, const char *value);
+/** sdn_id_complaint: (transfer full) (nullable): why @id is invalid */
 char *sdn_id_complaint(SdnKind kind, const char *id);
 
 /** sdn_subnet_id: (transfer full): "ZONE-NETWORK-LENGTH" */

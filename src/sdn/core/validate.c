@@ -47,23 +47,23 @@ add_fault(const Check *check, SdnFaultLevel level, const SdnItem *item, const ch
 static void
 check_key(const Check *check, const SdnItem *item, const char *name)
 {
-    const SdnKey *key = sdn_key(item->kind, name);
+    const QKey *key = sdn_key(item->kind, name);
 
     if (key == NULL) {
         g_autofree char *excerpt = q_text_excerpt(name);
         add_fault(check, SDN_FAULT_UNKNOWN, item, name, "unknown option '%s'", excerpt);
     } else if (key->unsupported != NULL) {
-        if (key->type != SDN_BOOLEAN || sdn_get_bool(item, name)) {
-            add_fault(check, key->ignored ? SDN_FAULT_IGNORED : SDN_FAULT_UNSUPPORTED, item, name,
-                      "%s: %s are not supported", name, key->unsupported);
+        if (key->kind != Q_KEY_BOOL || sdn_get_bool(item, name)) {
+            add_fault(check, key->is_tolerated ? SDN_FAULT_IGNORED : SDN_FAULT_UNSUPPORTED, item,
+                      name, "%s: %s are not supported", name, key->unsupported);
         }
-    } else if (key->types != NULL && !sdn_is(item, key->types)) {
+    } else if (!q_key_is_of(key, item->type)) {
         add_fault(check, SDN_FAULT_UNKNOWN, item, name, "'%s' is not an option of type %s", name,
                   item->type);
     } else {
-        g_autofree char *why = sdn_key_complaint(key, sdn_get(item, name));
-        if (why != NULL) {
-            INVALID(check, item, name, "%s: %s", name, why);
+        g_autoptr(GError) cause = NULL;
+        if (!q_key_check(key, sdn_get(item, name), &cause)) {
+            INVALID(check, item, name, "%s: %s", name, cause->message);
         }
     }
 }
@@ -92,10 +92,10 @@ check_item(const Check *check, const SdnItem *item)
     for (guint i = 0; i < names->len; i++) {
         check_key(check, item, names->pdata[i]);
     }
-    for (const SdnKey *key = schema->keys; key->name != NULL; key++) {
+    for (const QKey *key = schema->keys; key->name != NULL; key++) {
         bool is_from_fabric = strcmp(key->name, "peers") == 0 && sdn_get(item, "fabric") != NULL;
 
-        if (key->required != NULL && sdn_is(item, key->required) && !is_from_fabric
+        if (q_key_is_required(key, item->type) && !is_from_fabric
             && sdn_get(item, key->name) == NULL) {
             INVALID(check, item, key->name, "'%s' is required for type %s", key->name, item->type);
         }

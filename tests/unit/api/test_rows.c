@@ -4,7 +4,6 @@
 #include "api/format.h"
 #include "api/methods.h"
 #include "api/permission.h"
-#include "api/schema.h"
 #include "ha/core/model/resource.h"
 
 /* Every row of the table, whoever wrote it. */
@@ -72,9 +71,11 @@ test_defaults(void)
 static void
 test_resource_options(void)
 {
+    const ApiParam options = { .kind = API_SPLICE,
+                               .splice = &(ApiSplice){ .keys = ha_resource_options } };
     ApiParam param;
 
-    for (size_t n = 0; api_schema_describe(ha_resource_options, n, &param); n++) {
+    for (size_t n = 0; api_param_row(&options, n, &param); n++) {
         g_autofree char *text = g_strdup(param.def);
         g_autofree char *why = NULL;
 
@@ -492,7 +493,7 @@ compare_method(const ApiMethod *method, JsonArray *endpoints, GString *out)
     for (const ApiParam *param = method->params; param != NULL && param->field != NULL; param++) {
         for (size_t n = 0; param->kind == API_SPLICE; n++) {
             ApiParam row = { 0 };
-            if (!param->splice->describe(n, &row)) {
+            if (!api_param_row(param, n, &row)) {
                 break;
             }
             compare_param(id, method->path, &row, parameters, out);
@@ -562,7 +563,7 @@ test_secrets(void)
                 check_hidden(method, param);
                 continue;
             }
-            for (size_t i = 0; param->splice->describe(i, &row); i++) {
+            for (size_t i = 0; api_param_row(param, i, &row); i++) {
                 check_hidden(method, &row);
                 row = (ApiParam){ 0 };
             }

@@ -7,7 +7,7 @@
 /* ------------------------------------------------------------------ state */
 
 static char *
-state_parse(const QField *field, const char *text, void *member)
+state_parse(const QKey *field, const char *text, void *member)
 {
     if (ha_request_parse(text, member)) {
         return NULL;
@@ -17,26 +17,25 @@ state_parse(const QField *field, const char *text, void *member)
 }
 
 static void
-state_put(const QField *field, const void *member, GString *out)
+state_put(const QKey *field, const void *member, GString *out)
 {
     ha_put_string(out, field->json, ha_request_name(*(const HaRequest *)member));
 }
 
 static void
-state_get(const QField *field, JsonObject *object, void *member)
+state_get(const QKey *field, JsonObject *object, void *member)
 {
     if (!ha_request_parse(q_json_string(object, field->json, NULL), member)) {
         *(HaRequest *)member = HA_REQUEST_IGNORED;
     }
 }
 
-static const QFieldType state_type = { Q_VALUE_WORD, sizeof(HaRequest), state_parse, state_put,
-                                       state_get };
+static const QKeyCodec state_type = { sizeof(HaRequest), state_parse, state_put, state_get };
 
 /* ------------------------------------------------------------------ max-loss */
 
 static char *
-loss_parse(const QField *field, const char *text, void *member)
+loss_parse(const QKey *field, const char *text, void *member)
 {
     if (ha_loss_parse(text, member)) {
         return NULL;
@@ -46,19 +45,19 @@ loss_parse(const QField *field, const char *text, void *member)
 }
 
 static void
-loss_put(const QField *field, const void *member, GString *out)
+loss_put(const QKey *field, const void *member, GString *out)
 {
     ha_put_int(out, field->json, *(const int64_t *)member, HA_LOSS_AUTO);
 }
 
 static void
-loss_get(const QField *field, JsonObject *object, void *member)
+loss_get(const QKey *field, JsonObject *object, void *member)
 {
     *(int64_t *)member = q_json_int(object, field->json, HA_LOSS_AUTO);
 }
 
 static bool
-loss_check(const char *text, GError **error)
+loss_check(const char *name, const char *text, GError **error)
 {
     int64_t max_loss_s;
 
@@ -68,13 +67,12 @@ loss_check(const char *text, GError **error)
 }
 
 static_assert(HA_LOSS_AUTO == 0); /* the value of an option that is not set */
-static const QFieldType loss_type = { Q_VALUE_TEXT, sizeof(int64_t), loss_parse,
-                                      loss_put,     loss_get,        loss_check };
+static const QKeyCodec loss_type = { sizeof(int64_t), loss_parse, loss_put, loss_get };
 
 /* ------------------------------------------------------------------ probe */
 
 static char *
-probe_parse(const QField *field, const char *text, void *member)
+probe_parse(const QKey *field, const char *text, void *member)
 {
     g_autoptr(GError) error = NULL;
 
@@ -83,7 +81,7 @@ probe_parse(const QField *field, const char *text, void *member)
 }
 
 static void
-probe_put(const QField *field, const void *member, GString *out)
+probe_put(const QKey *field, const void *member, GString *out)
 {
     const HaProbe *probe = *(HaProbe *const *)member;
 
@@ -108,7 +106,7 @@ probe_put(const QField *field, const void *member, GString *out)
 }
 
 static void
-probe_get(const QField *field, JsonObject *object, void *member)
+probe_get(const QKey *field, JsonObject *object, void *member)
 {
     JsonObject *row = q_json_object(object, field->json);
 
@@ -129,7 +127,7 @@ probe_get(const QField *field, JsonObject *object, void *member)
 }
 
 static bool
-probe_check(const char *text, GError **error)
+probe_check(const char *name, const char *text, GError **error)
 {
     g_autoptr(HaProbe) probe = ha_probe_parse(text, error);
 
@@ -148,59 +146,57 @@ probe_clear(void *member)
     g_clear_pointer((HaProbe **)member, ha_probe_free);
 }
 
-static const QFieldType probe_type = {
-    Q_VALUE_TEXT, sizeof(HaProbe *), probe_parse,     probe_put,
-    probe_get,    probe_check,       probe_duplicate, probe_clear
-};
+static const QKeyCodec probe_type = { sizeof(HaProbe *), probe_parse,     probe_put,
+                                      probe_get,         probe_duplicate, probe_clear };
 
 /* ------------------------------------------------------------------ the table */
 
 /* clang-format off */
-const QField ha_resource_options[] = {
-    { "state", &state_type, Q_MEMBER(HaConfig, state), .json = "state", .standard = "started",
+const QKey ha_resource_options[] = {
+    { "state", Q_KEY_ENUM, .codec = &state_type, Q_MEMBER(HaConfig, state), .json = "state", .standard = "started",
       Q_VALUES("started", "stopped", "enabled", "disabled", "ignored"),
       .doc = "Requested state of the resource.",
       .summary = "Requested state." },
-    { "group", &q_field_string, Q_MEMBER(HaConfig, group), .json = "group", .format = "pve-configid",
+    { "group", Q_KEY_STRING, .codec = &q_field_string, Q_MEMBER(HaConfig, group), .json = "group", .format = "pve-configid",
       .doc = "HA group (deprecated; use a node affinity rule).",
       .summary = "HA group (deprecated)." },
-    { "comment", &q_field_string, .max_length = 4096,
+    { "comment", Q_KEY_STRING, .codec = &q_field_string, .max_length = 4096,
       .doc = "Free-form description.",
       .summary = "Free-form description." },
-    { "failback", &q_field_bool, Q_MEMBER(HaConfig, failback), .json = "failback", .standard = "1",
+    { "failback", Q_KEY_BOOL, .codec = &q_field_bool, Q_MEMBER(HaConfig, failback), .json = "failback", .standard = "1",
       .doc = "Migrate it back when a node of higher priority returns.",
       .summary = "Migrates back to a node of higher priority." },
-    { "max_restart", &q_field_count, Q_MEMBER(HaConfig, max_restart), .json = "max_restart", .standard = "1",
+    { "max_restart", Q_KEY_INT, Q_MIN(0), .codec = &q_field_count, Q_MEMBER(HaConfig, max_restart), .json = "max_restart", .standard = "1",
       .doc = "Maximum number of restarts on one node after a failed start.",
       .summary = "Maximum number of restarts on one node." },
-    { "max_relocate", &q_field_count, Q_MEMBER(HaConfig, max_relocate), .json = "max_relocate", .standard = "1",
+    { "max_relocate", Q_KEY_INT, Q_MIN(0), .codec = &q_field_count, Q_MEMBER(HaConfig, max_relocate), .json = "max_relocate", .standard = "1",
       .doc = "Maximum number of relocations after failed starts.",
       .summary = "Maximum number of relocations." },
-    { "probe", &probe_type, Q_MEMBER(HaConfig, probe), .json = "probe", .properties = ha_probe_rows,
+    { "probe", Q_KEY_TEXT, .check = probe_check, .codec = &probe_type, Q_MEMBER(HaConfig, probe), .json = "probe", .properties = ha_probe_rows,
       .doc_type = "[type=]agent|tcp|http|panic[,address=HOST,port=N,…]",
       .doc = "Health probe. After three resets in an hour the VM is relocated.",
       .summary = "Health probe." },
-    { "max-loss", &loss_type, Q_MEMBER(HaConfig, max_loss_s), .json = "max_loss_s",
+    { "max-loss", Q_KEY_TEXT, .check = loss_check, .codec = &loss_type, Q_MEMBER(HaConfig, max_loss_s), .json = "max_loss_s",
       .doc_type = "auto|unlimited|SECONDS",
       .doc = "Maximum age of a replica that the VM may be recovered from; auto: three replication intervals, "
              "and at least a minute; 0: only a replica in sync.",
       .summary = "Maximum age of a replica that it may be recovered from." },
-    { "storage-loss", &q_field_switch, Q_MEMBER(HaConfig, leaves_lost_storage),
+    { "storage-loss", Q_KEY_ENUM, .codec = &q_field_switch, Q_MEMBER(HaConfig, leaves_lost_storage),
       .standard = "report", Q_VALUES("report", "relocate"),
       .doc = "Action when a storage of its disks is lost for 30 s: the VM stays, or is stopped and started on a "
              "node that has the storage.",
       .summary = "Action when its storage is lost." },
-    { "network-loss", &q_field_switch, Q_MEMBER(HaConfig, follows_uplink), .json = "follows_uplink",
+    { "network-loss", Q_KEY_ENUM, .codec = &q_field_switch, Q_MEMBER(HaConfig, follows_uplink), .json = "follows_uplink",
       .standard = "report", Q_VALUES("report", "migrate", "relocate"),
       .doc = "Action when a bridge of its NICs has lost its uplink for 10 s: the VM stays, or is live-migrated to "
              "a node that has one. relocate is the same as migrate.",
       .summary = "Action when its uplink is lost." },
-    { "on-poweroff", &q_field_switch, Q_MEMBER(HaConfig, stays_off), .json = "stays_off",
+    { "on-poweroff", Q_KEY_ENUM, .codec = &q_field_switch, Q_MEMBER(HaConfig, stays_off), .json = "stays_off",
       .standard = "restart", Q_VALUES("restart", "stop"),
       .doc = "Action when the guest powers itself off: the VM is started again, or its requested state becomes "
              "stopped. A crashed VM is restarted.",
       .summary = "Action when the guest powers off." },
-    { "depends", &q_field_list, Q_MEMBER(HaConfig, depends), .json = "depends", .format = "pve-ha-resource-id-list",
+    { "depends", Q_KEY_LIST, .codec = &q_field_list, Q_MEMBER(HaConfig, depends), .json = "depends", .format = "pve-ha-resource-id-list",
       .doc = "Resources that must be up before it is started, on any node.",
       .summary = "Resources that must be up first." },
     { 0 },
@@ -214,14 +210,11 @@ ha_resource_fault(const QSection *section)
      * writes `auto-rebalance`. */
     static const char harmless[] =
         "max_restart max_relocate probe storage-loss network-loss on-poweroff auto-rebalance";
-    g_autoptr(GString) known = g_string_new("state");
+    g_autofree char *known = q_key_names(ha_resource_options + 1, "state");
 
-    for (const QField *option = ha_resource_options + 1; option->name != nullptr; option++) {
-        g_string_append(g_string_append_c(known, ' '), option->name);
-    }
-    if (!loss_check(q_section_get(section, "max-loss", "auto"), nullptr)) {
+    if (!loss_check("max-loss", q_section_get(section, "max-loss", "auto"), nullptr)) {
         return g_strdup_printf("line %d: the value of 'max-loss' is invalid",
                                q_section_line_number(section, "max-loss", nullptr));
     }
-    return q_section_fault(section, &(QSectionKeys){ known->str, "failback", harmless });
+    return q_section_fault(section, &(QSectionKeys){ known, "failback", harmless });
 }

@@ -42,12 +42,12 @@ json_of(const HaConfig *config)
 static void
 test_rows(void)
 {
-    for (const QField *field = ha_resource_options; field->name != NULL; field++) {
+    for (const QKey *field = ha_resource_options; field->name != NULL; field++) {
         g_test_message("%s", field->name);
-        g_assert_true(q_schema_find(ha_resource_options, field->name) == field);
-        g_assert_true(field->size == field->type->size
+        g_assert_true(q_key_find(ha_resource_options, NULL, field->name) == field);
+        g_assert_true(field->size == field->codec->size
                       || (field->size == 0 && field->json == NULL));
-        g_assert_cmpint(field->values != NULL, ==, field->type->kind == Q_VALUE_WORD);
+        g_assert_cmpint(field->values != NULL, ==, field->kind == Q_KEY_ENUM);
         g_assert_true(field->values == NULL || g_strv_contains(field->values, field->standard));
         g_assert_nonnull(field->doc);
         g_assert_nonnull(field->summary);
