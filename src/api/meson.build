@@ -6,7 +6,7 @@ api_deps += [import_dep, ha_watchdog_dep]
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'files.c', 'find.c', 'format.c', 'gather.c',
   'hidden_vms.c', 'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
-  'compat.c', 'inherit.c', 'version_gate.c',
+  'compat.c', 'inherit.c', 'section_file.c', 'version_gate.c',
   'stream.c', 'stream_network.c', 'tasks.c', 'value.c', 'version.c',
   'access/access.c', 'access/acl.c', 'access/commands.c', 'access/factors.c', 'access/groups.c', 'access/openid.c',
   'access/realms.c', 'access/sync.c', 'access/tokens.c', 'access/users.c',

@@ -219,40 +219,6 @@ q_schema_parse(const QKey *schema, const QSection *section, void *record, GPtrAr
     }
 }
 
-JsonObject *
-q_schema_section_json(const QKey *schema, const QSection *section)
-{
-    JsonObject *object = json_object_new();
-    g_autoptr(GPtrArray) keys = q_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const char *key = keys->pdata[i];
-        const QKey *field = q_key_find(schema, NULL, key);
-
-        if (field != NULL && field->kind == Q_KEY_INT) {
-            json_object_set_int_member(object, key, q_section_get_int(section, key, 0));
-        } else if (field != NULL && field->kind == Q_KEY_BOOL) {
-            json_object_set_int_member(object, key,
-                                       q_section_get_bool(section, key, standard_number(field)));
-        } else {
-            json_object_set_string_member(object, key, q_section_get(section, key, ""));
-        }
-    }
-    return object;
-}
-
-void
-q_schema_section_set(const QKey *schema, QSection *section, GHashTable *values)
-{
-    for (const QKey *field = schema; field->name != NULL; field++) {
-        const char *text = g_hash_table_lookup(values, field->name);
-
-        if (text != NULL) {
-            q_section_set(section, field->name, text);
-        }
-    }
-}
-
 /* ------------------------------------------------------------------ records */
 
 void

@@ -37,13 +37,6 @@ enum { Q_FIELD_COUNT_MAX = G_MAXINT16 };
  *  @warnings: gets a char * for each invalid value, and then for each unknown key */
 void q_schema_parse(const QKey *schema, const QSection *section, void *record, GPtrArray *warnings);
 
-/** q_schema_section_json: (transfer full): all keys of @section, also unknown ones. Booleans and
- *  integers are JSON numbers. */
-JsonObject *q_schema_section_json(const QKey *schema, const QSection *section);
-
-/** q_schema_section_set: writes @values (name -> char *) in the order of @schema. */
-void q_schema_section_set(const QKey *schema, QSection *section, GHashTable *values);
-
 /** q_schema_put_json: appends members to the object that is open in @out. Defaults are left out. */
 void q_schema_put_json(const QKey *schema, const void *record, GString *out);
 void q_schema_get_json(const QKey *schema, JsonObject *object, void *record);

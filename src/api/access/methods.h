@@ -1,5 +1,5 @@
 #pragma once
-#include "api/method.h"
+#include "api/section_file.h"
 
 /* Logins, users, second factors, roles, permissions. */
 extern const ApiMethod api_access_index;
@@ -13,11 +13,7 @@ extern const ApiMethod api_access_openid_login;
 extern const ApiMethod api_access_password;
 extern const ApiMethod api_access_permissions;
 extern const ApiMethod api_access_greeting; /* in no table: GET /access/ticket of our own page */
-extern const ApiMethod api_access_domains;
-extern const ApiMethod api_access_domain_create;
-extern const ApiMethod api_access_domain_read;
-extern const ApiMethod api_access_domain_update;
-extern const ApiMethod api_access_domain_delete;
+extern const ApiSectionFile api_access_realms;
 extern const ApiMethod api_access_domain_sync;
 extern const ApiMethod api_access_users;
 extern const ApiMethod api_access_user_create;

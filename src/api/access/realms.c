@@ -3,12 +3,14 @@
 #include "access/realm_keys.h"
 #include "access/realms.h"
 #include "api/access/access_priv.h"
-#include "base/round_trip.h"
 #include "cfs/client/queries.h"
 
 /* Realms: sections of domains.cfg. */
 
-enum { TEXT_MAX = 4096, TRIES = 10 };
+#define DOMAINS "/access/domains"
+#define MAY_CHANGE "perm(/access/realm, Realm.Allocate)"
+
+enum { TEXT_MAX = 4096 };
 
 static const ApiSplice realm_splice = { .keys = realm_keys };
 
@@ -42,6 +44,7 @@ warn_about_realm(ApiCall *call, const QSection *section)
     }
 }
 
+/* The login page needs it, so it shows little and works without cfsd's socket. */
 static JsonNode *
 index_run(ApiCall *call, const void *args, GError **error)
 {
@@ -79,114 +82,53 @@ static const ApiColumn columns[] = {
     { 0 },
 };
 
-const ApiMethod api_access_domains = {
-    .verb = API_GET,
-    .path = "/access/domains",
-    .doc = "List the authentication realms.",
-    .returns = API_ROWS,
-    .columns = columns,
-    .access = "world+",
-    .run = index_run,
-};
-
-static bool
-no_realm(const char *realm, GError **error)
+static JsonObject *
+realm_json(const ApiSection *s)
 {
-    return api_status(error, Q_ERROR_NOT_FOUND, 500, "domain '%s' does not exist", realm);
-}
+    JsonObject *row = api_section_json(s);
 
-static char *
-digest_of(const char *text)
-{
-    return g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
-}
+    json_object_remove_member(row, "realm");
+    q_json_set_optional(row, "tfa", q_section_get(s->section, "tfa", NULL));
+    /* With this key, an auditor could pose as this cluster. */
+    if (api_may(s->call, "/access/realm", "Realm.Allocate")) {
+        g_autofree char *key = realms_client_key(s->section);
 
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const RealmArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autofree char *text = cfs != NULL ? cfs_read(cfs, REALMS_FILE, NULL, NULL, NULL) : NULL;
-    g_autoptr(QSectionConfig) config = realms_parse(text);
-    const QSection *section = q_section_config_find(config, args->realm);
-
-    if (cfs == NULL) {
-        return NULL;
+        q_json_set_optional(row, "client-key", key);
     }
-    if (section == NULL) {
-        no_realm(args->realm, error);
-        return NULL;
-    }
-    JsonObject *row = json_object_new();
-    g_autofree char *digest = digest_of(text != NULL ? text : "");
-    for (const QKey *key = realm_keys; key->name != NULL; key++) {
-        bool secret = strcmp(key->name, "client-key") == 0;
-        g_autofree char *value =
-            secret ? realms_client_key(section) : g_strdup(q_section_get(section, key->name, NULL));
-        if (secret && !api_may(call, "/access/realm", "Realm.Allocate")) {
-            continue; /* whoever only looks could pass himself off as this cluster */
-        }
-        if (value != NULL && key->kind == Q_KEY_BOOL) {
-            json_object_set_int_member(row, key->name,
-                                       q_section_get_bool(section, key->name, false));
-        } else if (value != NULL && key->kind == Q_KEY_INT) {
-            json_object_set_int_member(row, key->name, q_section_get_int(section, key->name, 0));
-        } else if (value != NULL) {
-            json_object_set_string_member(row, key->name, value);
-        }
-    }
-    json_object_set_string_member(row, "type", q_section_type(section));
-    json_object_set_string_member(row, "digest", digest);
-    return q_json_node_object(row);
+    return row;
 }
-
-static const ApiParam one_params[] = { PARAM_REALM, { 0 } };
-
-const ApiMethod api_access_domain_read = {
-    .verb = API_GET,
-    .path = "/access/domains/{realm}",
-    .doc = "Settings of a realm.",
-    .params = one_params,
-    .returns = API_OBJECT,
-    .access = "any(/access/realm, Realm.Allocate, Sys.Audit)",
-    .run = read_run,
-};
 
 /* ------------------------------------------------------------------ changing */
 
 static bool
-apply_keys(QSection *section, const RealmArgs *args, GError **error)
+apply_keys(ApiSection *s, GError **error)
 {
-    /* A realm of an unknown type has the keys that all have. */
-    const char *type =
-        q_is_word_of(REALM_TYPES, q_section_type(section)) ? q_section_type(section) : "pve";
+    const char *type = s->is_new ? s->type : q_section_type(s->section);
+    bool is_complete = true;
 
+    type = q_is_word_of(REALM_TYPES, type) ? type : "pve"; /* which has the keys that all have */
     for (const QKey *key = realm_keys; key->name != NULL; key++) {
-        const char *value = args->keys != NULL ? g_hash_table_lookup(args->keys, key->name) : NULL;
-        if (value == NULL) {
-            continue;
-        }
-        if (!q_key_is_of(key, type)) {
+        const char *value = api_section_value(s, key->name);
+
+        if (value != NULL && !q_key_is_of(key, type)) {
             return api_blame(error, key->name, "realms of type '%s' have no such setting", type);
         }
-        if (strpbrk(value, "\r\n") != NULL) {
+        if (value != NULL && strchr(value, '\r') != NULL) {
             return api_blame(error, key->name, "must be one line");
         }
-        q_section_set(section, key->name, strcmp(key->name, "client-key") != 0 ? value : NULL);
     }
-    for (char **key = args->delete; key != NULL && *key != NULL; key++) {
-        bool password = strcmp(*key, "password") == 0;
-        if (password ? args->password != NULL : g_hash_table_contains(args->keys, *key)) {
-            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *key);
-        }
-        q_section_set(section, *key, NULL);
+    if (!api_section_apply(s, "*", error)) {
+        return false;
+    }
+    if (api_given(s->call, "client-key")) {
+        q_section_set(s->section, "client-key", NULL);
     }
     for (const QKey *key = realm_keys; key->name != NULL; key++) {
-        if (q_key_is_required(key, type) && q_section_get(section, key->name, NULL) == NULL) {
-            api_blame(error, key->name, "property is missing and it is not optional");
+        if (q_key_is_required(key, type) && q_section_get(s->section, key->name, NULL) == NULL) {
+            is_complete = api_blame(error, key->name, "property is missing and it is not optional");
         }
     }
-    return *error == NULL;
+    return is_complete;
 }
 
 static bool
@@ -199,16 +141,17 @@ has_mode(const QSection *section)
 /* In the file, a missing key means no TLS and no verification. The defaults are therefore stored:
  * for a new realm, for a key that is deleted, and when a stored realm gets TLS. */
 static bool
-apply_keys_with_tls(QSection *section, const RealmArgs *args, bool is_new, GError **error)
+apply_keys_with_tls(ApiSection *s, GError **error)
 {
     enum { GLOBAL_CATALOG_TLS_PORT = 3269, LDAP_TLS_PORT = 636 };
-    bool needs_mode = is_new || has_mode(section);
-    bool needs_verify = is_new || q_section_get(section, "verify", NULL) != NULL
-                        || strcmp(realm_mode(section), "ldap") == 0;
+    bool needs_mode = s->is_new || has_mode(s->section);
+    bool needs_verify = s->is_new || q_section_get(s->section, "verify", NULL) != NULL
+                        || strcmp(realm_mode(s->section), "ldap") == 0;
 
-    if (!apply_keys(section, args, error)) {
+    if (!apply_keys(s, error)) {
         return false;
     }
+    QSection *section = s->section;
     if (!q_is_word_of(REALM_DIRECTORIES, q_section_type(section))) {
         return true;
     }
@@ -239,146 +182,67 @@ settle_default(QSectionConfig *config, const QSection *chosen)
     }
 }
 
-typedef struct {
-    const RealmArgs *args;
-    bool create, remove;
-} Change;
-
-static bool
-apply(QSectionConfig *config, const Change *change, GError **error)
-{
-    const RealmArgs *args = change->args;
-    QSection *section = q_section_config_find(config, args->realm);
-    bool fixed = strcmp(args->realm, "pam") == 0 || strcmp(args->realm, "pve") == 0;
-
-    if (change->create && section != NULL) {
-        return q_set_error(error, Q_ERROR_EXISTS, "domain '%s' already exists", args->realm);
-    }
-    if (change->create) {
-        if (strcmp(args->type, "pam") == 0 || strcmp(args->type, "pve") == 0) {
-            return api_blame(error, "type", "only the built-in realm can have type '%s'",
-                             args->type);
-        }
-        section = q_section_config_add(config, args->type, args->realm, error);
-    }
-    if (section == NULL) {
-        return (error == NULL || *error == NULL) && no_realm(args->realm, error);
-    }
-    if (change->remove) {
-        return fixed ? q_set_error(error, Q_ERROR_INVALID, "built-in realm '%s' cannot be removed",
-                                   args->realm)
-                     : q_section_config_remove(config, args->realm);
-    }
-    if (!apply_keys_with_tls(section, args, change->create, error)) {
-        return false;
-    }
-    settle_default(config, section);
-    if (args->check_connection && q_is_word_of(REALM_DIRECTORIES, q_section_type(section))) {
-        return directory_try(section, args->password, error);
-    }
-    return true;
-}
-
-static char *
-change_text(const char *text, const Change *change, GError **error)
-{
-    g_autoptr(QSectionConfig) config = realms_parse(text);
-    g_autofree char *digest = digest_of(text);
-    GError *cause = NULL;
-
-    if (!api_check_digest(change->args->digest, digest, error)) {
-        return NULL;
-    }
-    if (!apply(config, change, &cause)) {
-        g_propagate_error(error, cause);
-        return NULL;
-    }
-    return q_section_config_checked_text(config, error);
-}
-
 /* A secret stands in a file of its own. @value: (nullable): none was given */
 static void
-change_secret(CfsClient *cfs, const Change *change, const char *name, const char *value,
-              const char *file, CfsTxn *txn)
+change_secret(const ApiSection *s, const char *name, const char *value, const char *file)
 {
-    const char *const *delete = (const char *const *)change->args->delete;
-    bool gone = change->remove || (delete != NULL && g_strv_contains(delete, name));
+    const char *const *delete = (const char *const *)((const RealmArgs *)s->args)->delete;
+    bool gone =
+        s->call->method->verb == API_DELETE || (delete != NULL && g_strv_contains(delete, name));
 
     if (value != NULL) {
-        cfs_try_mkdir(cfs, "priv/realm");
-        cfs_txn_write(txn, file, value);
+        cfs_try_mkdir(s->cfs, "priv/realm");
+        cfs_txn_write(s->txn, file, value);
     } else if (gone) {
-        g_autofree char *present = cfs_read(cfs, file, NULL, NULL, NULL);
+        g_autofree char *present = cfs_read(s->cfs, file, NULL, NULL, NULL);
         if (present != NULL) {
-            cfs_txn_remove(txn, file);
+            cfs_txn_remove(s->txn, file);
         }
     }
-}
-
-static void
-change_secrets(CfsClient *cfs, const Change *change, CfsTxn *txn)
-{
-    const RealmArgs *args = change->args;
-    const char *key = args->keys != NULL ? g_hash_table_lookup(args->keys, "client-key") : NULL;
-    g_autofree char *password_file = realms_password_file(args->realm);
-    g_autofree char *key_file = realms_client_key_file(args->realm);
-
-    change_secret(cfs, change, "password", args->password, password_file, txn);
-    change_secret(cfs, change, "client-key", key, key_file, txn);
 }
 
 /* All files in one update: a password is not kept for settings that were refused. */
-static JsonNode *
-change_realm(ApiCall *call, const Change *change, GError **error)
+static bool
+commit_with_secrets(ApiSection *s, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *password_file = realms_password_file(s->id);
+    g_autofree char *key_file = realms_client_key_file(s->id);
 
-    for (int try = 1; cfs != NULL; try++) {
-        uint64_t version = CFS_ABSENT;
-        g_autoptr(GError) failed = NULL;
-        g_autofree char *old = cfs_read_or_empty(cfs, REALMS_FILE, &version, error);
-        g_autofree char *text = old != NULL ? change_text(old, change, error) : NULL;
-        if (text == NULL) {
-            return NULL;
-        }
-        CfsTxn *txn = cfs_txn_new();
-        cfs_txn_if_version(txn, REALMS_FILE, version);
-        cfs_txn_write(txn, REALMS_FILE, text);
-        change_secrets(cfs, change, txn);
-        if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
-            return q_json_node_null();
-        }
-        if (failed->code != Q_ERROR_CONFLICT || try == TRIES) {
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return NULL;
-        }
+    change_secret(s, "password", ((const RealmArgs *)s->args)->password, password_file);
+    change_secret(s, "client-key", api_section_value(s, "client-key"), key_file);
+    return api_section_commit(s, error);
+}
+
+static bool
+change_realm(ApiSection *s, GError **error)
+{
+    const RealmArgs *args = s->args;
+
+    if (s->is_new && q_is_word_of("pam pve", s->type)) {
+        return api_blame(error, "type", "only the built-in realm can have type '%s'", s->type);
     }
-    return NULL;
+    if (!apply_keys_with_tls(s, error)) {
+        return false;
+    }
+    settle_default(s->config, s->section);
+    if (args->check_connection && q_is_word_of(REALM_DIRECTORIES, q_section_type(s->section))
+        && !directory_try(s->section, args->password, error)) {
+        return false;
+    }
+    return commit_with_secrets(s, error);
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *args, GError **error)
+static bool
+erase_realm(ApiSection *s, GError **error)
 {
-    Change change = { .args = args, .create = true };
-
-    return change_realm(call, &change, error);
+    if (q_is_word_of("pam pve", s->id)) {
+        return q_set_error(error, Q_ERROR_INVALID, "built-in realm '%s' cannot be removed", s->id);
+    }
+    q_section_config_remove(s->config, s->id);
+    return commit_with_secrets(s, error);
 }
 
-static JsonNode *
-update_run(ApiCall *call, const void *args, GError **error)
-{
-    Change change = { .args = args };
-
-    return change_realm(call, &change, error);
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    Change change = { .args = data, .remove = true };
-
-    return change_realm(call, &change, error);
-}
+static const ApiParam one_params[] = { PARAM_REALM, { 0 } };
 
 static const ApiParam create_params[] = {
     PARAM_REALM,
@@ -398,35 +262,26 @@ static const ApiParam update_params[] = {
     { 0 },
 };
 
-const ApiMethod api_access_domain_create = {
-    .verb = API_POST,
-    .path = "/access/domains",
-    .doc = "Add a realm.",
-    .params = create_params,
-    .access = "perm(/access/realm, Realm.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = create_run,
-};
-
-const ApiMethod api_access_domain_update = {
-    .verb = API_PUT,
-    .path = "/access/domains/{realm}",
-    .doc = "Change a realm.",
-    .params = update_params,
-    .access = "perm(/access/realm, Realm.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = update_run,
-};
-
-const ApiMethod api_access_domain_delete = {
-    .verb = API_DELETE,
-    .path = "/access/domains/{realm}",
-    .doc = "Remove a realm. Its users stay, and cannot log in.",
-    .params = one_params,
-    .access = "perm(/access/realm, Realm.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = delete_run,
+const ApiSectionFile api_access_realms = {
+    .list = { API_GET, DOMAINS, .returns = API_ROWS, .columns = columns, .access = "world+",
+              .doc = "List the authentication realms.", .run = index_run },
+    API_SECTION_READ(DOMAINS "/{realm}", .params = one_params,
+                     .access = "any(/access/realm, Realm.Allocate, Sys.Audit)",
+                     .doc = "Settings of a realm."),
+    API_SECTION_CREATE(DOMAINS, .params = create_params, .access = MAY_CHANGE,
+                       .doc = "Add a realm."),
+    API_SECTION_UPDATE(DOMAINS "/{realm}", .params = update_params, .access = MAY_CHANGE,
+                       .doc = "Change a realm."),
+    API_SECTION_DELETE(DOMAINS "/{realm}", .params = one_params, .access = MAY_CHANGE,
+                       .doc = "Remove a realm. Its users stay, and cannot log in."),
+    .path = REALMS_FILE,
+    .id = "realm",
+    .missing = "domain '%s' does not exist",
+    .exists = "domain '%s' already exists",
+    .checks_digest_first = true,
+    .hides_unknown_keys = true,
+    .parse = realms_parse,
+    .to_json = realm_json,
+    .change = change_realm,
+    .erase = erase_realm,
 };

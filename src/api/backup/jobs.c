@@ -7,10 +7,10 @@
 #include "api/inherit.h"
 #include "api/preflight/preflight.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/section_file.h"
 #include "api/storage/site.h"
 #include "backup/config_job.h"
 #include "backup/options.h"
-#include "base/round_trip.h"
 #include "base/section_repeat.h"
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
@@ -21,6 +21,7 @@
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
+#define JOBS "/cluster/backup"
 #define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path " BACKUP_CONFIG_KEYS
 #define DAYS "(mon|tue|wed|thu|fri|sat|sun)"
 
@@ -111,11 +112,16 @@ put_key(JsonObject *row, const QSection *job, const char *key)
 }
 
 static JsonObject *
-job_json(CfsClient *cfs, const QSection *job)
+job_json(const ApiSection *s)
 {
+    const QSection *job = s->section;
+
+    if (strcmp(q_section_type(job), BACKUP_JOB_TYPE) != 0) {
+        return NULL;
+    }
     JsonObject *row = json_object_new();
     g_autoptr(GPtrArray) keys = q_section_keys(job);
-    g_autoptr(BackupJobState) state = backup_job_state_read(cfs, q_section_id(job), NULL, NULL);
+    g_autoptr(BackupJobState) state = backup_job_state_read(s->cfs, q_section_id(job), NULL, NULL);
     int64_t next_s = backup_job_next(q_section_get(job, "schedule", ""), q_clock_wall_s());
 
     for (guint i = 0; i < keys->len; i++) {
@@ -137,34 +143,6 @@ job_json(CfsClient *cfs, const QSection *job)
     return row;
 }
 
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
-
-    if (config == NULL) {
-        return NULL;
-    }
-    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < jobs->len; i++) {
-        json_array_add_object_element(rows, job_json(cfs, jobs->pdata[i]));
-    }
-    return q_json_node_array(rows);
-}
-
-static const ApiMethod job_list = {
-    .verb = API_GET,
-    .path = "/cluster/backup",
-    .doc = "List the backup jobs.",
-    .returns = API_ROWS,
-    .columns = job_columns,
-    .access = "perm(/, Sys.Audit)",
-    .as_root = true,
-    .run = list_run,
-};
-
 QSection *
 api_backup_find_job(const QSectionConfig *config, const char *id, GError **error)
 {
@@ -177,28 +155,11 @@ api_backup_find_job(const QSectionConfig *config, const char *id, GError **error
     return job;
 }
 
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
+static QSection *
+find_job(const ApiSection *s, GError **error)
 {
-    const IdArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
-    const QSection *job = config != NULL ? api_backup_find_job(config, args->id, error) : NULL;
-
-    return job != NULL ? q_json_node_object(job_json(cfs, job)) : NULL;
+    return api_backup_find_job(s->config, s->id, error);
 }
-
-static const ApiMethod job_read = {
-    .verb = API_GET,
-    .path = "/cluster/backup/{id}",
-    .doc = "Read a backup job.",
-    .params = id_params,
-    .returns = API_OBJECT,
-    .columns = job_columns,
-    .access = "perm(/, Sys.Audit)",
-    .as_root = true,
-    .run = read_run,
-};
 
 /* ------------------------------------------------------------------ writing */
 
@@ -477,25 +438,6 @@ check_job(ApiCall *call, const QSection *job, const JobArgs *args, GError **erro
                || api_backup_check_pool(call, backup_option(options, "pool"), error));
 }
 
-typedef bool (*JobsChange)(ApiCall *call, QSectionConfig *config, const void *args, GError **error);
-
-static JsonNode *
-change_jobs(ApiCall *call, JobsChange change, const void *args, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    uint64_t version = CFS_ABSENT;
-    g_autofree char *before =
-        cfs != NULL ? cfs_read_or_empty(cfs, BACKUP_JOBS_FILE, &version, error) : NULL;
-    g_autoptr(QSectionConfig) config = q_section_config_parse(before);
-    g_autofree char *text = before != NULL && change(call, config, args, error)
-                                ? q_section_config_checked_text(config, error)
-                                : NULL;
-
-    return text != NULL && cfs_write(cfs, BACKUP_JOBS_FILE, text, version, error)
-               ? q_json_node_null()
-               : NULL;
-}
-
 static bool
 fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
 {
@@ -523,69 +465,26 @@ fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
            || hook_script_approve(api_cfs(call, NULL), script, error);
 }
 
-typedef struct {
-    const JobArgs *args;
-    QSectionConfig *successor; /* gets the header of the new job, and what it inherits */
-    ApiInherited *inherited;
-} NewJob;
-
-/* Another user would decide when the archives are written and pruned, so only root inherits. */
 static bool
-inherit_config_dir(ApiCall *call, QSection *job, const NewJob *new, GError **error)
+add_job(ApiSection *s, GError **error)
 {
-    QSection *successor =
-        q_section_config_add(new->successor, BACKUP_JOB_TYPE, q_section_id(job), error);
+    g_autoptr(QSectionConfig) successors = q_section_config_parse(NULL);
+    QSection *successor = q_section_config_add(successors, BACKUP_JOB_TYPE, s->id, NULL);
+    g_auto(ApiInherited) inherited = { 0 };
 
-    if (successor == NULL
-        || (api_is_root(call)
-            && !api_inherit(call, RETAINED_BACKUP_JOBS, new->successor, successor, new->inherited,
-                            error))) {
+    /* Another user would decide when the archives are written and pruned, so only root inherits. */
+    if (!api_section_add(s, error)
+        || (api_is_root(s->call)
+            && !api_inherit(s->call, RETAINED_BACKUP_JOBS, successors, successor, &inherited,
+                            error))
+        || !set_config_dir(s->call, s->section, q_section_get(successor, BACKUP_CONFIG_DIR, NULL),
+                           error)
+        || !fill_job(s->call, s->section, s->args, error) || !api_section_commit(s, error)) {
         return false;
     }
-    return set_config_dir(call, job, q_section_get(successor, BACKUP_CONFIG_DIR, NULL), error);
+    api_inherit_end(s->call, RETAINED_BACKUP_JOBS, successor, &inherited);
+    return true;
 }
-
-static bool
-add_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
-{
-    const NewJob *new = data;
-    const JobArgs *args = new->args;
-    g_autofree char *id = args->id != NULL ? g_strdup(args->id) : g_uuid_string_random();
-
-    if (strlen(id) > 50) {
-        return api_blame(error, "id", "value may only be 50 characters long");
-    }
-    QSection *job = q_section_config_add(config, BACKUP_JOB_TYPE, id, NULL);
-    return job != NULL
-               ? inherit_config_dir(call, job, new, error) && fill_job(call, job, args, error)
-               : api_blame(error, "id", "Job '%s' already exists", id);
-}
-
-static JsonNode *
-create_run(ApiCall *call, const void *args, GError **error)
-{
-    g_autoptr(QSectionConfig) successor = q_section_config_parse(NULL);
-    g_auto(ApiInherited) inherited = { 0 };
-    JsonNode *done = change_jobs(call, add_job, &(NewJob){ args, successor, &inherited }, error);
-
-    if (done != NULL) {
-        api_inherit_end(call, RETAINED_BACKUP_JOBS, q_section_config_sections(successor)->pdata[0],
-                        &inherited);
-    }
-    return done;
-}
-
-static const ApiMethod job_create = {
-    .verb = API_POST,
-    .path = "/cluster/backup",
-    .doc = "Create a backup job.",
-    .params = create_params,
-    .access = "perm(/, Sys.Modify)+",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = create_run,
-};
 
 /* Returns: (transfer full): the options that decide which archives the job writes and deletes */
 static char *
@@ -629,17 +528,15 @@ api_backup_check_may_run(ApiCall *call, const QSection *job, GError **error)
 }
 
 static bool
-update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
+change_job(ApiSection *s, GError **error)
 {
-    const JobArgs *args = data;
-    QSection *job = api_backup_find_job(config, args->id, error);
-    g_autofree char *before = job != NULL ? archive_policy(job) : NULL;
-
-    if (job == NULL) {
-        return false;
-    }
+    ApiCall *call = s->call;
+    const JobArgs *args = s->args;
+    QSection *job = s->section;
+    g_autofree char *before = archive_policy(job);
     g_autofree char *vmid = g_strdup(q_section_get(job, "vmid", NULL));
     g_autofree char *exclude = g_strdup(q_section_get(job, "exclude", NULL));
+
     if (!check_privileges(call, job, error) || !delete_keys(call, job, args->delete, error)
         || !fill_job(call, job, args, error)
         || !api_hidden_vms_check_kept(call, "vmid", vmid, q_section_get(job, "vmid", NULL), error)
@@ -648,87 +545,76 @@ update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
         return false;
     }
     g_autofree char *after = archive_policy(job);
-    return strcmp(before, after) == 0
-           || check_config_job(call, job,
-                               "change the schedule, node, state, target or retention of", error);
+    return (strcmp(before, after) == 0
+            || check_config_job(call, job,
+                                "change the schedule, node, state, target or retention of", error))
+           && api_section_commit(s, error);
 }
-
-static JsonNode *
-update_run(ApiCall *call, const void *args, GError **error)
-{
-    return change_jobs(call, update_job, args, error);
-}
-
-static const ApiMethod job_update = {
-    .verb = API_PUT,
-    .path = "/cluster/backup/{id}",
-    .doc = "Change a backup job.",
-    .params = update_params,
-    .access = "perm(/, Sys.Modify)+",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = update_run,
-};
 
 static bool
-remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
+erase_job(ApiSection *s, GError **error)
 {
-    const IdArgs *args = data;
-    const QSection *job = api_backup_find_job(config, args->id, error);
+    bool has_archives = q_section_get(s->section, BACKUP_CONFIG_DIR, NULL) != NULL;
 
-    if (job == NULL || !check_config_job(call, job, "delete", error)) {
+    if (!check_config_job(s->call, s->section, "delete", error)) {
         return false;
     }
-    bool has_archives = q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL;
-    CfsClient *cfs = api_cfs(call, NULL);
-    if (has_archives ? !retained_store(cfs, RETAINED_BACKUP_JOBS, job, error)
-                     : !retained_forget(cfs, RETAINED_BACKUP_JOBS, args->id, error)) {
+    if (has_archives ? !retained_store(s->cfs, RETAINED_BACKUP_JOBS, s->section, error)
+                     : !retained_forget(s->cfs, RETAINED_BACKUP_JOBS, s->id, error)) {
         return false;
     }
     if (has_archives) {
-        api_caution(call, "this job backed up the cluster's configuration; only a new job with its "
-                          "ID keeps the option '" BACKUP_CONFIG_DIR "'");
+        api_caution(s->call, "this job backed up the cluster's configuration; only a new job with "
+                             "its ID keeps the option '" BACKUP_CONFIG_DIR "'");
     }
-    return q_section_config_remove(config, args->id);
+    if (!api_section_erase(s, error)) {
+        return false;
+    }
+    g_autofree char *path = backup_job_state_path(s->id);
+    CfsTxn *txn = cfs_txn_new();
+    cfs_txn_remove(txn, path);
+    Q_BEST_EFFORT(cfs_txn_commit(s->cfs, txn, NULL, NULL)); /* or quorate-schedd removes it */
+    return true;
 }
 
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
+static bool
+begin(ApiSection *s, GError **error)
 {
-    const IdArgs *args = data;
-
-    api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_BACKUP, .id = args->id });
-    JsonNode *done = change_jobs(call, remove_job, args, error);
-    if (done != NULL) {
-        g_autofree char *path = backup_job_state_path(args->id);
-        CfsTxn *txn = cfs_txn_new();
-
-        cfs_txn_remove(txn, path);
-        Q_BEST_EFFORT(cfs_txn_commit(api_cfs(call, NULL), txn, NULL,
-                                     NULL)); /* or quorate-schedd removes it */
+    if (s->call->method->verb == API_DELETE) {
+        api_preflight(s->call, &(PreflightRequest){ PREFLIGHT_REMOVE_BACKUP, .id = s->id });
     }
-    return done;
+    s->id = s->id != NULL ? s->id : g_uuid_string_random();
+    return !s->is_new || strlen(s->id) <= 50
+           || api_blame(error, "id", "value may only be 50 characters long");
 }
 
-static const ApiMethod job_delete = {
-    .verb = API_DELETE,
-    .path = "/cluster/backup/{id}",
-    .doc = "Delete a backup job. Its backups stay, and no retention deletes them.",
-    .params = id_params,
-    .access = "perm(/, Sys.Modify)",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = delete_run,
+static const ApiSectionFile jobs = {
+    API_SECTION_LIST(JOBS, .columns = job_columns, .access = "perm(/, Sys.Audit)", .as_root = true,
+                     .doc = "List the backup jobs."),
+    API_SECTION_READ(JOBS "/{id}", .params = id_params, .columns = job_columns,
+                     .access = "perm(/, Sys.Audit)", .as_root = true, .doc = "Read a backup job."),
+    API_SECTION_CREATE(JOBS, .params = create_params, .access = "perm(/, Sys.Modify)+",
+                       .doc = "Create a backup job."),
+    API_SECTION_UPDATE(JOBS "/{id}", .params = update_params, .access = "perm(/, Sys.Modify)+",
+                       .doc = "Change a backup job."),
+    API_SECTION_DELETE(JOBS "/{id}", .params = id_params, .access = "perm(/, Sys.Modify)",
+                       .doc =
+                           "Delete a backup job. Its backups stay, and no retention deletes them."),
+    .path = BACKUP_JOBS_FILE,
+    .id = "id",
+    .type = BACKUP_JOB_TYPE,
+    .exists = "Job '%s' already exists",
+    .blames_id = true,
+    .begin = begin,
+    .find = find_job,
+    .to_json = job_json,
+    .add = add_job,
+    .change = change_job,
+    .erase = erase_job,
 };
 
 const ApiMethod *const api_backup_job_methods[] = {
-    &job_list,
-    &job_read,
-    &job_create,
-    &job_update,
-    &job_delete,
+    API_SECTION_METHODS(jobs),
     &api_backup_job_run,
     &api_backup_config_now,
     &api_backup_config_scheduled,

@@ -1,16 +1,13 @@
 #include "api/cluster/cpu.h"
 #include <string.h>
 #include "api/index.h"
-#include "base/round_trip.h"
-#include "base/section_config.h"
-#include "cfs/client/queries.h"
+#include "api/section_file.h"
 #include "guest/config/host.h"
 #include "guest/core/schema.h"
 
 /* CPU models of one's own: sections "cpu-model: NAME" of a file, which guests name "custom-NAME".
  * Who may is asked of /mapping/cpu/NAME, with and without that prefix the same. */
-#define FOLDER "virtual-guest"
-#define MODELS_FILE FOLDER "/cpu-models.conf"
+#define MODELS "/cluster/qemu/custom-cpu-models"
 #define PREFIX "custom-"
 
 typedef struct {
@@ -52,24 +49,6 @@ check(const char *name, const char *value, GError **error)
 static const ApiSplice option_splice = { .describe = describe, .check = check };
 
 static bool
-is_option(const char *name)
-{
-    ApiParam option;
-    size_t n = 0;
-
-    while (describe(n, &option) && strcmp(option.field, name) != 0) {
-        n++;
-    }
-    return guest_cpu_rows[n + 1].name != NULL;
-}
-
-static const char *
-name_of(const ModelArgs *args)
-{
-    return args->cputype + (g_str_has_prefix(args->cputype, PREFIX) ? strlen(PREFIX) : 0);
-}
-
-static bool
 may(ApiCall *call, const char *name, const char *privilege)
 {
     g_autofree char *path = g_strconcat("/mapping/cpu/", name, NULL);
@@ -85,25 +64,43 @@ may_see(ApiCall *call, const char *name)
 }
 
 static bool
-check_modify(ApiCall *call, const char *name, GError **error)
+begin(ApiSection *s, GError **error)
 {
-    return may(call, name, "Mapping.Modify")
-           || q_set_error(error, Q_ERROR_DENIED,
-                          "Permission check failed (/mapping/cpu/%s, Mapping.Modify)", name);
-}
+    char *name = g_strdup(s->id + (g_str_has_prefix(s->id, PREFIX) ? strlen(PREFIX) : 0));
 
-static QSection *
-find(const QSectionConfig *models, const char *name, GError **error)
-{
-    QSection *model = q_section_config_find(models, name);
-
-    if (model == NULL) {
-        api_status(error, Q_ERROR_NOT_FOUND, 500, "Custom cputype '%s' not found", name);
+    g_free(s->id);
+    s->id = name;
+    if (s->call->method->verb != API_GET) {
+        return api_require(s->call, "Mapping.Modify", error, "/mapping/cpu/%s", name);
     }
-    return model;
+    return may_see(s->call, name)
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "Permission check failed (/mapping/cpu/%s, "
+                          "Mapping.Audit|Mapping.Use|Mapping.Modify)",
+                          name);
 }
 
-/* ------------------------------------------------------------------ reading */
+static JsonObject *
+model_json(const ApiSection *s)
+{
+    if (s->place != 0 && !may_see(s->call, q_section_id(s->section))) {
+        return NULL;
+    }
+    JsonObject *row = api_section_json(s);
+    g_autofree char *name = g_strconcat(PREFIX, q_section_id(s->section), NULL);
+    json_object_set_string_member(row, "cputype", name);
+    json_object_remove_member(row, "type");
+    return row;
+}
+
+static bool
+finish_list(const ApiSection *s, JsonArray *rows, GError **error)
+{
+    api_section_warn(s, NULL);
+    return true;
+}
+
+/* ------------------------------------------------------------------ rows */
 
 /* clang-format off */
 static const ApiColumn columns[] = {
@@ -119,183 +116,6 @@ static const ApiColumn columns[] = {
     { 0 },
 };
 /* clang-format on */
-
-/* No file: ""; NULL with @error if it cannot be read. */
-static char *
-read_models(ApiCall *call, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-
-    return cfs != NULL ? cfs_read_or_empty(cfs, MODELS_FILE, NULL, error) : NULL;
-}
-
-static JsonObject *
-model_json(const QSection *model, const char *text)
-{
-    JsonObject *row = json_object_new();
-    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
-    g_autofree char *name = g_strconcat(PREFIX, q_section_id(model), NULL);
-    ApiParam option;
-
-    json_object_set_string_member(row, "cputype", name);
-    json_object_set_string_member(row, "digest", digest);
-    for (size_t n = 0; describe(n, &option); n++) {
-        const char *value = q_section_get(model, option.field, NULL);
-        if (value == NULL) {
-            continue;
-        }
-        if (option.kind == API_STRING) {
-            json_object_set_string_member(row, option.field, value);
-        } else {
-            json_object_set_int_member(row, option.field,
-                                       option.kind == API_BOOLEAN
-                                           ? q_section_get_bool(model, option.field, false)
-                                           : q_section_get_int(model, option.field, 0));
-        }
-    }
-    return row;
-}
-
-JsonArray *
-api_cluster_cpu_models(ApiCall *call, GError **error)
-{
-    g_autofree char *text = read_models(call, error);
-    g_autoptr(QSectionConfig) models = q_section_config_parse(text);
-    GPtrArray *sections = q_section_config_sections(models);
-
-    if (text == NULL) {
-        return NULL;
-    }
-    const GPtrArray *warnings = q_section_config_warnings(models);
-    for (guint i = 0; i < warnings->len; i++) {
-        api_warn(call, MODELS_FILE ": %s", (char *)warnings->pdata[i]);
-    }
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < sections->len; i++) {
-        if (may_see(call, q_section_id(sections->pdata[i]))) {
-            json_array_add_object_element(rows, model_json(sections->pdata[i], text));
-        }
-    }
-    return rows;
-}
-
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
-{
-    JsonArray *rows = api_cluster_cpu_models(call, error);
-
-    return rows != NULL ? q_json_node_array(rows) : NULL;
-}
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const char *name = name_of(data);
-
-    if (!may_see(call, name)) {
-        q_set_error(error, Q_ERROR_DENIED,
-                    "Permission check failed (/mapping/cpu/%s, "
-                    "Mapping.Audit|Mapping.Use|Mapping.Modify)",
-                    name);
-        return NULL;
-    }
-    g_autofree char *text = read_models(call, error);
-    g_autoptr(QSectionConfig) models = q_section_config_parse(text);
-    const QSection *model = text != NULL ? find(models, name, error) : NULL;
-    return model != NULL ? q_json_node_object(model_json(model, text)) : NULL;
-}
-
-/* ------------------------------------------------------------------ changing */
-
-typedef enum { CREATE, UPDATE, DELETE } Action;
-
-typedef struct {
-    Action action;
-    const ModelArgs *args;
-} Change;
-
-static bool
-set_options(QSection *model, const ModelArgs *args, GError **error)
-{
-    ApiParam option;
-
-    for (char **key = args->delete; key != NULL && *key != NULL; key++) {
-        if (!is_option(*key)) {
-            return api_blame(error, "delete", "no such option '%s'", *key);
-        }
-        if (g_hash_table_contains(args->options, *key)) {
-            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *key);
-        }
-        q_section_set(model, *key, NULL);
-    }
-    for (size_t n = 0; describe(n, &option); n++) {
-        const char *value = g_hash_table_lookup(args->options, option.field);
-        if (value != NULL) {
-            q_section_set(model, option.field, value);
-        }
-    }
-    return true;
-}
-
-static char *
-change(const char *text, gpointer data, GError **error)
-{
-    const Change *what = data;
-    const char *name = name_of(what->args);
-    g_autoptr(QSectionConfig) models = q_section_config_parse(text);
-    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
-
-    if (!api_check_digest(what->args->digest, digest, error)) {
-        return NULL;
-    }
-    if (what->action == CREATE && q_section_config_find(models, name) != NULL) {
-        api_blame(error, "cputype", "CPU model '%s' already exists", name);
-        return NULL;
-    }
-    QSection *model = what->action == CREATE
-                          ? q_section_config_add(models, "cpu-model", name, error)
-                          : find(models, name, error);
-    if (model == NULL || (what->action != DELETE && !set_options(model, what->args, error))) {
-        return NULL;
-    }
-    if (what->action == DELETE) {
-        q_section_config_remove(models, name);
-    }
-    return q_section_config_checked_text(models, error);
-}
-
-static JsonNode *
-modify(ApiCall *call, Action action, const ModelArgs *args, GError **error)
-{
-    Change what = { action, args };
-    CfsClient *cfs = check_modify(call, name_of(args), error) ? api_cfs(call, error) : NULL;
-
-    if (cfs != NULL && action == CREATE) {
-        cfs_try_mkdir(cfs, FOLDER);
-    }
-    return cfs != NULL && cfs_modify(cfs, MODELS_FILE, change, &what, error) ? q_json_node_null()
-                                                                             : NULL;
-}
-
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
-{
-    return modify(call, CREATE, data, error);
-}
-
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    return modify(call, UPDATE, data, error);
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    return modify(call, DELETE, data, error);
-}
-
-/* ------------------------------------------------------------------ rows */
 
 #define PARAM_NAME                                                                                 \
     API_PARAM(ModelArgs, cputype, API_STRING, .max_length = 40, .format = "pve-configid",          \
@@ -316,55 +136,44 @@ static const ApiParam update_params[] = {
     { 0 },
 };
 
-#define MODELS "/cluster/qemu/custom-cpu-models"
-
 static const ApiMethod index_row = {
     API_INDEX("/cluster/qemu", api_index_names),
     .doc = "Directory index of cluster-wide VM settings.",
     .access = "all",
 };
-static const ApiMethod list_row = {
-    .verb = API_GET,
-    .path = MODELS,
-    .doc = "List the custom CPU models on which the caller has a privilege (/mapping/cpu/NAME).",
-    .returns = API_ROWS,
-    .columns = columns,
-    .access = "all+",
-    .run = list_run,
-};
-static const ApiMethod read_row = {
-    .verb = API_GET,
-    .path = MODELS "/{cputype}",
-    .doc = "Show a custom CPU model.",
-    .params = name_params,
-    .returns = API_OBJECT,
-    .columns = columns,
-    .access = "all+",
-    .run = read_run,
+
+static const ApiSectionFile models = {
+    API_SECTION_LIST(
+        MODELS, .columns = columns, .access = "all+",
+        .doc =
+            "List the custom CPU models on which the caller has a privilege (/mapping/cpu/NAME)."),
+    API_SECTION_READ(MODELS "/{cputype}", .params = name_params, .columns = columns,
+                     .access = "all+", .doc = "Show a custom CPU model."),
+    API_SECTION_CREATE(MODELS, .params = create_params, .access = "all+",
+                       .doc = "Create a custom CPU model. Like every change, this needs "
+                              "Mapping.Modify on /mapping/cpu/NAME."),
+    API_SECTION_UPDATE(MODELS "/{cputype}", .params = update_params, .access = "all+",
+                       .doc = "Change a custom CPU model. VMs get the change at their next start."),
+    API_SECTION_DELETE(MODELS "/{cputype}", .params = name_params, .access = "all+",
+                       .doc = "Remove a custom CPU model. VMs that use it can no longer start."),
+    .path = "virtual-guest/cpu-models.conf",
+    .id = "cputype",
+    .type = "cpu-model",
+    .missing = "Custom cputype '%s' not found",
+    .exists = "CPU model '%s' already exists",
+    .blames_id = true,
+    .checks_digest_first = true,
+    .hides_unknown_keys = true,
+    .begin = begin,
+    .to_json = model_json,
+    .finish_list = finish_list,
 };
 
-#define CHANGE(NAME, VERB, PATH, PARAMS, RUN, DOC)                                                 \
-    static const ApiMethod NAME = { .verb = (VERB),                                                \
-                                    .path = (PATH),                                                \
-                                    .doc = DOC,                                                    \
-                                    .params = (PARAMS),                                            \
-                                    .access = "all+",                                              \
-                                    .as_root = true,                                               \
-                                    .needs_quorum = true,                                          \
-                                    .run = (RUN) }
-CHANGE(create_row, API_POST, MODELS, create_params, create_run,
-       "Create a custom CPU model. Like every change, this needs Mapping.Modify on "
-       "/mapping/cpu/NAME.");
-CHANGE(update_row, API_PUT, MODELS "/{cputype}", update_params, update_run,
-       "Change a custom CPU model. VMs get the change at their next start.");
-CHANGE(delete_row, API_DELETE, MODELS "/{cputype}", name_params, delete_run,
-       "Remove a custom CPU model. VMs that use it can no longer start.");
+JsonArray *
+api_cluster_cpu_models(ApiCall *call, GError **error)
+{
+    return api_section_rows(call, &models, NULL, error);
+}
 
-const ApiMethod *const api_cluster_cpu_methods[] = { &index_row,
-                                                     &list_row,
-                                                     &read_row,
-                                                     &create_row,
-                                                     &update_row,
-                                                     &delete_row,
-                                                     &api_cluster_cpu_baseline,
-                                                     NULL };
+const ApiMethod *const api_cluster_cpu_methods[] = { &index_row, API_SECTION_METHODS(models),
+                                                     &api_cluster_cpu_baseline, NULL };

@@ -1,12 +1,14 @@
 #include "api/cluster/mapping.h"
 #include <string.h>
 #include "api/index.h"
+#include "api/section_file.h"
 #include "api/storage/reserved.h"
-#include "cfs/client/queries.h"
+#include "base/section_repeat.h"
 #include "guest/core/mapping.h"
 #include "guest/device/devices.h"
 
 #define BASE "/cluster/mapping/"
+#define LIVE "live-migration-capable"
 #define MAY_SEE "Mapping.Audit, Mapping.Modify, Mapping.Use"
 
 typedef struct {
@@ -25,93 +27,41 @@ static const ApiMethod mapping_index = {
 
 /* ------------------------------------------------------------------ the file */
 
-typedef struct {
-    const GuestMappingKind *kind;
-    CfsClient *cfs;
-    char *text, *digest;
-    uint64_t version;
-    GPtrArray *mappings; /* GuestMapping */
-} MappingFile;
-
-static void
-mapping_file_clear(MappingFile *file)
+/* The headers of these files have no type, so a section is a copy of a GuestMapping. */
+static QSectionConfig *
+parse(const char *text)
 {
-    g_free(file->text);
-    g_free(file->digest);
-    g_clear_pointer(&file->mappings, g_ptr_array_unref);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(MappingFile, mapping_file_clear)
+    g_autoptr(GPtrArray) mappings = guest_mapping_list(text);
+    QSectionConfig *config = q_section_config_parse(NULL);
 
-/* Reads the file of the kind that the method's path names. */
-static bool
-read_file(ApiCall *call, MappingFile *file, GError **error)
-{
-    const char *rest = call->method->path + strlen(BASE);
-    g_autofree char *kind = g_strndup(rest, strcspn(rest, "/"));
+    for (guint i = 0; i < mappings->len; i++) {
+        const GuestMapping *mapping = mappings->pdata[i];
+        QSection *section = q_section_config_add(config, "mapping", mapping->id, NULL);
 
-    file->kind = guest_mapping_kind(kind);
-    file->cfs = api_cfs(call, error);
-    if (file->cfs == NULL) {
-        return false;
+        if (section != NULL) {
+            q_section_set_all(section, "map", (const char *const *)mapping->map);
+            q_section_set(section, "description", mapping->description);
+            q_section_set(section, "mdev", mapping->mdev ? "1" : NULL);
+            q_section_set(section, LIVE, mapping->live ? "1" : NULL);
+        }
     }
-    file->text = cfs_read_or_empty(file->cfs, file->kind->file, &file->version, error);
-    if (file->text == NULL) {
-        return false;
-    }
-    file->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, file->text, -1);
-    file->mappings = guest_mapping_list(file->text);
-    return true;
+    return config;
 }
 
 static GuestMapping *
-find_mapping(const MappingFile *file, const char *id, GError **error)
+mapping_of(const QSection *section)
 {
-    for (guint i = 0; i < file->mappings->len; i++) {
-        GuestMapping *mapping = file->mappings->pdata[i];
+    GuestMapping *mapping = g_new(GuestMapping, 1);
 
-        if (strcmp(mapping->id, id) == 0) {
-            return mapping;
-        }
-    }
-    q_set_error(error, Q_ERROR_NOT_FOUND, "%s mapping '%s' does not exist", file->kind->name, id);
-    return NULL;
-}
-
-/* @mapping: (nullable): NULL deletes @id */
-static JsonNode *
-write_mapping(ApiCall *call, const MappingFile *file, const char *id, const GuestMapping *mapping,
-              GError **error)
-{
-    g_autofree char *text = guest_mapping_replace(file->text, id, mapping);
-    g_autoptr(GPtrArray) directory = cfs_list(file->cfs, "mapping", NULL);
-
-    if (strcmp(file->kind->name, "dir") == 0
-        && !api_mapping_check_reserved(call, file->text, text, error)) {
-        return NULL;
-    }
-    if (directory == NULL) { /* if this fails, so does the write, or another request made it */
-        cfs_try_mkdir(file->cfs, "mapping");
-    }
-    return cfs_write(file->cfs, file->kind->file, text, file->version, error) ? q_json_node_null()
-                                                                              : NULL;
+    *mapping = (GuestMapping){ g_strdup(q_section_id(section)),
+                               g_strdup(q_section_get(section, "description", "")),
+                               q_section_get_all(section, "map"),
+                               q_section_get_bool(section, "mdev", false),
+                               q_section_get_bool(section, LIVE, false) };
+    return mapping;
 }
 
 /* ------------------------------------------------------------------ reading */
-
-static JsonObject *
-mapping_json(const MappingFile *file, const GuestMapping *mapping)
-{
-    JsonObject *row = json_object_new();
-
-    json_object_set_array_member(row, "map", q_json_strv(mapping->map));
-    json_object_set_string_member(row, "description", mapping->description);
-    json_object_set_string_member(row, "digest", file->digest);
-    if (strcmp(file->kind->name, "pci") == 0) {
-        json_object_set_int_member(row, "mdev", mapping->mdev);
-        json_object_set_int_member(row, "live-migration-capable", mapping->live);
-    }
-    return row;
-}
 
 static void
 add_problem(JsonArray *problems, const char *severity, const char *message)
@@ -125,164 +75,90 @@ add_problem(JsonArray *problems, const char *severity, const char *message)
 
 /* Checks the mapping as a start of a VM with it would, on this node. */
 static JsonArray *
-check_here(ApiCall *call, const MappingFile *file, const GuestMapping *mapping)
+check_here(const ApiSection *s, const GuestMapping *mapping)
 {
     JsonArray *problems = json_array_new();
     g_autoptr(GuestConfig) config = guest_config_parse(NULL);
-    g_autofree char *key = guest_mapping_attach(file->kind, mapping->id, guest_config_main(config));
+    g_autofree char *key = guest_mapping_attach(guest_mapping_kind(s->file->type), mapping->id,
+                                                guest_config_main(config));
     g_autoptr(GError) cause = NULL;
 
-    if (guest_mapping_count(mapping, call->node) == 0) {
-        g_autofree char *text = g_strdup_printf("No mapping for node %s.", call->node);
+    if (guest_mapping_count(mapping, s->call->node) == 0) {
+        g_autofree char *text = g_strdup_printf("No mapping for node %s.", s->call->node);
         add_problem(problems, "warning", text);
-    } else if (!guest_devices_check_mappings(file->cfs, guest_config_main(config), &cause)) {
+    } else if (!guest_devices_check_mappings(s->cfs, guest_config_main(config), &cause)) {
         add_problem(problems, "error", q_error_message_without(cause, key));
     }
     return problems;
 }
 
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
+static JsonObject *
+mapping_json(const ApiSection *s)
 {
-    const MappingArgs *args = data;
-    g_auto(MappingFile) file = { 0 };
+    const char *kind = s->file->type;
+    g_autoptr(GuestMapping) mapping = mapping_of(s->section);
+    g_autofree char *path = g_strdup_printf("/mapping/%s/%s", kind, mapping->id);
 
-    if (!read_file(call, &file, error)) {
+    if (s->place != 0 && !api_may(s->call, path, "Mapping.Audit")
+        && !api_may(s->call, path, "Mapping.Use") && !api_may(s->call, path, "Mapping.Modify")) {
         return NULL;
     }
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < file.mappings->len; i++) {
-        const GuestMapping *mapping = file.mappings->pdata[i];
-        g_autofree char *path = g_strdup_printf("/mapping/%s/%s", file.kind->name, mapping->id);
-
-        if (!api_may(call, path, "Mapping.Audit") && !api_may(call, path, "Mapping.Use")
-            && !api_may(call, path, "Mapping.Modify")) {
-            continue;
-        }
-        JsonObject *row = mapping_json(&file, mapping);
-        json_object_set_string_member(row, "id", mapping->id);
-        if (args->check_node != NULL) {
-            json_object_set_array_member(row,
-                                         strcmp(file.kind->name, "usb") == 0 ? "errors" : "checks",
-                                         check_here(call, &file, mapping));
-        }
-        json_array_add_object_element(rows, row);
+    JsonObject *row = json_object_new();
+    json_object_set_array_member(row, "map", q_json_strv(mapping->map));
+    json_object_set_string_member(row, "description", mapping->description);
+    json_object_set_string_member(row, "digest", s->digest);
+    if (strcmp(kind, "pci") == 0) {
+        json_object_set_int_member(row, "mdev", mapping->mdev);
+        json_object_set_int_member(row, LIVE, mapping->live);
     }
-    return q_json_node_array(rows);
-}
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const MappingArgs *args = data;
-    g_auto(MappingFile) file = { 0 };
-    const GuestMapping *mapping =
-        read_file(call, &file, error) ? find_mapping(&file, args->id, error) : NULL;
-
-    return mapping != NULL ? q_json_node_object(mapping_json(&file, mapping)) : NULL;
+    q_json_set_optional(row, "id", s->place != 0 ? mapping->id : NULL);
+    if (api_given(s->call, "check-node")) {
+        json_object_set_array_member(row, strcmp(kind, "usb") == 0 ? "errors" : "checks",
+                                     check_here(s, mapping));
+    }
+    return row;
 }
 
 /* ------------------------------------------------------------------ changing */
 
+/* @mapping: (nullable): NULL deletes it */
 static bool
-delete_options(ApiCall *call, const MappingFile *file, const MappingArgs *args,
-               GuestMapping *mapping, GError **error)
+write_mapping(ApiSection *s, const GuestMapping *mapping, GError **error)
 {
-    bool is_pci = strcmp(file->kind->name, "pci") == 0;
+    g_autofree char *text = guest_mapping_replace(s->text, s->id, mapping);
 
-    for (char **name = args->delete; name != NULL && *name != NULL; name++) {
-        if (api_given(call, *name)) {
-            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *name);
-        }
-        if (strcmp(*name, "description") == 0) {
-            mapping->description[0] = '\0';
-        } else if (is_pci && strcmp(*name, "mdev") == 0) {
-            mapping->mdev = false;
-        } else if (is_pci && strcmp(*name, "live-migration-capable") == 0) {
-            mapping->live = false;
-        } else {
-            return api_blame(error, "delete", "option '%s' cannot be deleted", *name);
-        }
-    }
-    return true;
+    return (strcmp(s->type, "dir") != 0
+            || api_mapping_check_reserved(s->call, s->text, text, error))
+           && api_section_commit_text(s, text, error);
 }
 
 static bool
-set_options(ApiCall *call, const MappingFile *file, const MappingArgs *args, GuestMapping *mapping,
-            GError **error)
+change_mapping(ApiSection *s, GError **error)
 {
+    const MappingArgs *args = s->args;
     g_autoptr(GError) cause = NULL;
 
+    if (!api_section_apply(s, NULL, error)) {
+        return false;
+    }
     if (args->map != NULL) {
-        g_strfreev(mapping->map);
-        mapping->map = g_strdupv(args->map);
-        if (!guest_mapping_check(file->kind, mapping, &cause)) {
-            return api_blame(error, "map", "%s", cause->message);
-        }
+        q_section_set_all(s->section, "map", (const char *const *)args->map);
     }
-    if (args->description != NULL) {
-        g_free(mapping->description);
-        mapping->description = g_strstrip(g_strdup(args->description));
+    g_autoptr(GuestMapping) mapping = mapping_of(s->section);
+    if (args->map != NULL && !guest_mapping_check(guest_mapping_kind(s->type), mapping, &cause)) {
+        return api_blame(error, "map", "%s", cause->message);
     }
-    mapping->mdev = api_given(call, "mdev") ? args->mdev : mapping->mdev;
-    mapping->live = api_given(call, "live-migration-capable") ? args->live : mapping->live;
-
     g_autofree char *without_effect = guest_mapping_without_effect(mapping);
     if (without_effect != NULL) {
-        api_caution(call, without_effect);
+        api_caution(s->call, without_effect);
     }
-    return true;
+    return write_mapping(s, mapping, error);
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
+static bool
+erase_mapping(ApiSection *s, GError **error)
 {
-    const MappingArgs *args = data;
-    g_auto(MappingFile) file = { 0 };
-    g_autoptr(GuestMapping) mapping = guest_mapping_new(args->id);
-
-    if (!read_file(call, &file, error)) {
-        return NULL;
-    }
-    if (find_mapping(&file, args->id, NULL) != NULL) {
-        q_set_error(error, Q_ERROR_EXISTS, "%s mapping '%s' already exists", file.kind->name,
-                    args->id);
-        return NULL;
-    }
-    return set_options(call, &file, args, mapping, error)
-               ? write_mapping(call, &file, args->id, mapping, error)
-               : NULL;
-}
-
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    const MappingArgs *args = data;
-    g_auto(MappingFile) file = { 0 };
-    GuestMapping *mapping =
-        read_file(call, &file, error) ? find_mapping(&file, args->id, error) : NULL;
-
-    if (mapping == NULL) {
-        return NULL;
-    }
-    if (!api_check_digest(args->digest, file.digest, error)) {
-        return NULL;
-    }
-    return delete_options(call, &file, args, mapping, error)
-                   && set_options(call, &file, args, mapping, error)
-               ? write_mapping(call, &file, args->id, mapping, error)
-               : NULL;
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const MappingArgs *args = data;
-    g_auto(MappingFile) file = { 0 };
-
-    return read_file(call, &file, error) && find_mapping(&file, args->id, error) != NULL
-               ? write_mapping(call, &file, args->id, NULL, error)
-               : NULL;
+    return write_mapping(s, NULL, error);
 }
 
 /* ------------------------------------------------------------------ the rows */
@@ -296,7 +172,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 #define PARAMS_PCI \
     API_PARAM(MappingArgs, mdev, API_BOOLEAN, .optional = true, .def = "0", \
               .doc = "Stored without effect: mediated devices are not supported."), \
-    API_PARAM(MappingArgs, live, API_BOOLEAN, API_NAME("live-migration-capable"), .optional = true, .def = "0", \
+    API_PARAM(MappingArgs, live, API_BOOLEAN, API_NAME(LIVE), .optional = true, .def = "0", \
               .doc = "Stored without effect: a VM with a PCI device cannot be live-migrated.")
 #define PARAMS_UPDATE \
     API_PARAM(MappingArgs, delete, API_LIST, .optional = true, .max_length = 4096, .doc = "Options to unset."), \
@@ -319,32 +195,29 @@ static const ApiColumn columns[] = {
     { "map",         API_STRINGS, .doc = "Entries, as property strings." },
     { "digest",      API_STRING,  .doc = "SHA-1 of the file." },
     { "mdev",        API_BOOLEAN, .optional = true, .doc = "PCI only." },
-    { "live-migration-capable", API_BOOLEAN, .optional = true, .doc = "PCI only." },
+    { LIVE,          API_BOOLEAN, .optional = true, .doc = "PCI only." },
     { "checks",      API_ROWS,    .optional = true, .doc = "With check-node: severity and message of each problem." },
     { "errors",      API_ROWS,    .optional = true, .doc = "The same for USB." },
     { 0 },
 };
 
-#define CHANGES .as_root = true, .needs_quorum = true, .again = true
-#define METHODS(KIND, WHAT, CREATE_PARAMS, UPDATE_PARAMS) \
-    &(const ApiMethod){ .verb = API_GET, .path = BASE KIND, .doc = "List the " WHAT " mappings that the caller has a privilege on.", \
-        .params = list_params, .returns = API_ROWS, .columns = columns, .access = "all+", .on_node = "check-node", \
-        .as_root = true, .run = list_run }, \
-    &(const ApiMethod){ .verb = API_POST, .path = BASE KIND, .doc = "Create a " WHAT " mapping.", .params = (CREATE_PARAMS), \
-        .access = "perm(/mapping/" KIND ", Mapping.Modify)", CHANGES, .run = create_run }, \
-    &(const ApiMethod){ .verb = API_GET, .path = BASE KIND "/{id}", .doc = "Read a " WHAT " mapping.", .params = id_params, \
-        .returns = API_OBJECT, .columns = columns + 1, .access = "any(/mapping/" KIND "/{id}, " MAY_SEE ")", \
-        .as_root = true, .run = read_run }, \
-    &(const ApiMethod){ .verb = API_PUT, .path = BASE KIND "/{id}", .doc = "Change a " WHAT " mapping.", .params = (UPDATE_PARAMS), \
-        .access = "perm(/mapping/" KIND "/{id}, Mapping.Modify)", CHANGES, .run = update_run }, \
-    &(const ApiMethod){ .verb = API_DELETE, .path = BASE KIND "/{id}", .doc = "Delete a " WHAT " mapping.", .params = id_params, \
-        .access = "perm(/mapping/" KIND ", Mapping.Modify)", CHANGES, .run = delete_run }
+#define MAPPING_FILE(KIND, PATH, WHAT, CREATE_PARAMS, UPDATE_PARAMS) { \
+    API_SECTION_LIST(BASE KIND, .params = list_params, .columns = columns, .access = "all+", .on_node = "check-node", .as_root = true, \
+                     .doc = "List the " WHAT " mappings that the caller has a privilege on."), \
+    API_SECTION_READ(BASE KIND "/{id}", .params = id_params, .columns = columns + 1, .as_root = true, \
+                     .access = "any(/mapping/" KIND "/{id}, " MAY_SEE ")", .doc = "Read a " WHAT " mapping."), \
+    API_SECTION_CREATE(BASE KIND, .params = (CREATE_PARAMS), .access = "perm(/mapping/" KIND ", Mapping.Modify)", .doc = "Create a " WHAT " mapping."), \
+    API_SECTION_UPDATE(BASE KIND "/{id}", .params = (UPDATE_PARAMS), .access = "perm(/mapping/" KIND "/{id}, Mapping.Modify)", .doc = "Change a " WHAT " mapping."), \
+    API_SECTION_DELETE(BASE KIND "/{id}", .params = id_params, .access = "perm(/mapping/" KIND ", Mapping.Modify)", .doc = "Delete a " WHAT " mapping."), \
+    .path = (PATH), .id = "id", .type = (KIND), .keys = "description mdev " LIVE, .stripped = "description", \
+    .missing = KIND " mapping '%s' does not exist", .exists = KIND " mapping '%s' already exists", \
+    .parse = parse, .to_json = mapping_json, .change = change_mapping, .erase = erase_mapping }
+
+static const ApiSectionFile directories = MAPPING_FILE("dir", "mapping/directory.cfg", "directory", create_params, update_params);
+static const ApiSectionFile pci = MAPPING_FILE("pci", "mapping/pci.cfg", "PCI", create_pci_params, update_pci_params);
+static const ApiSectionFile usb = MAPPING_FILE("usb", "mapping/usb.cfg", "USB", create_params, update_params);
 
 const ApiMethod *const api_cluster_mapping_methods[] = {
-    &mapping_index,
-    METHODS("dir", "directory", create_params, update_params),
-    METHODS("pci", "PCI", create_pci_params, update_pci_params),
-    METHODS("usb", "USB", create_params, update_params),
-    NULL,
+    &mapping_index, API_SECTION_METHODS(directories), API_SECTION_METHODS(pci), API_SECTION_METHODS(usb), NULL,
 };
 /* clang-format on */

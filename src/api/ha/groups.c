@@ -5,18 +5,12 @@
 /* Groups, the old kind of node affinity: read and written for clusters that still have them. The
  * manager turns them into rules once all nodes can (ha/core/round/groups.c). */
 
-static const char *const boolean_keys[] = { "nofailback", "restricted", NULL };
-static const char *const optional_keys[] = { "comment", "nofailback", "restricted", NULL };
+#define GROUPS "/cluster/ha/groups"
 
 typedef struct {
-    char *group;
-    char *type;
-    char *nodes;
-    char *comment;
-    bool nofailback;
-    bool restricted;
+    char *group, *type, *nodes, *comment, *digest;
+    bool nofailback, restricted;
     char **delete;
-    char *digest;
 } GroupArgs;
 
 #define PARAM_GROUP                                                                                \
@@ -44,30 +38,42 @@ static const ApiColumn group_columns[] = {
 };
 
 static JsonObject *
-group_json(const QSection *section, const char *digest)
+group_json(const ApiSection *s)
 {
-    JsonObject *row = ha_section_json(section, NULL, boolean_keys);
+    JsonObject *row = api_section_json(s);
 
-    json_object_set_string_member(row, "group", q_section_id(section));
     json_object_set_string_member(row, "type", "group");
-    json_object_set_string_member(row, "digest", digest);
     return row;
 }
 
-static QSection *
-find_group(const HaSections *groups, const char *id, GError **error)
+static void
+check_lines(const QSection *section, GPtrArray *warnings)
 {
-    QSection *section = q_section_config_find(groups->config, id);
-
-    if (section == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "no such ha group '%s'", id);
+    if (strcmp(q_section_type(section), "group") != 0
+        || q_section_get(section, "nodes", NULL) == NULL) {
+        g_ptr_array_add(warnings,
+                        g_strdup_printf("'%s: %s': expected 'group: NAME' with a line 'nodes LIST'",
+                                        q_section_type(section), q_section_id(section)));
     }
-    return section;
+    q_section_check_keys(section, "nodes comment", "restricted nofailback", warnings);
+}
+
+static bool
+finish_list(const ApiSection *s, JsonArray *rows, GError **error)
+{
+    api_section_warn(s, check_lines);
+    return true;
+}
+
+static bool
+begin(ApiSection *s, GError **error)
+{
+    return api_section_require(s, "nodes", error);
 }
 
 /* Every node named is one of the cluster's, and what stands behind its colon is a number. */
 static bool
-check_nodes(ApiCall *call, CfsClient *cfs, const char *list, GError **error)
+check_nodes(CfsClient *cfs, const char *list, GError **error)
 {
     g_autoptr(GPtrArray) known = ha_cluster_nodes(cfs, NULL, error);
     g_auto(GStrv) nodes = q_split_list(list);
@@ -93,82 +99,35 @@ check_nodes(ApiCall *call, CfsClient *cfs, const char *list, GError **error)
 }
 
 static bool
-apply_settings(ApiCall *call, CfsClient *cfs, const GroupArgs *args, QSection *section,
-               GError **error)
+change_group(ApiSection *s, GError **error)
 {
-    if (args->comment != NULL && strchr(args->comment, '\n') != NULL) {
-        return api_blame(error, "comment", "must be one line");
-    }
-    if (api_given(call, "nodes")) {
-        if (!check_nodes(call, cfs, args->nodes, error)) {
-            return false;
+    const char *nodes = api_section_value(s, "nodes");
+
+    return api_section_apply(s, "comment nofailback restricted", error)
+           && (nodes == NULL || check_nodes(s->cfs, nodes, error)) && api_section_commit(s, error);
+}
+
+/* A service of a group that is gone would be placed by nothing: its use is refused first. */
+static bool
+erase_group(ApiSection *s, GError **error)
+{
+    g_autoptr(HaSections) resources = ha_sections_read(s->cfs, HA_RESOURCES_FILE, error);
+    GPtrArray *sections = resources != NULL ? q_section_config_sections(resources->config) : NULL;
+
+    for (guint i = 0; sections != NULL && i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+        if (strcmp(q_section_get(section, "group", ""), s->id) == 0) {
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "ha group '%s' is used by service '%s:%s'; take it out first: "
+                               "ha-manager set %s:%s --delete group",
+                               s->id, q_section_type(section), q_section_id(section),
+                               q_section_type(section), q_section_id(section));
         }
-        g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
-        q_section_set(section, "nodes", nodes);
     }
-    ha_set_given(call, section, "restricted nofailback comment");
-    return true;
+    return sections != NULL && api_section_erase(s, error);
 }
-
-/* ------------------------------------------------------------------ list, read */
-
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) groups =
-        cfs != NULL ? ha_sections_read(cfs, HA_GROUPS_FILE, error) : NULL;
-
-    if (groups == NULL) {
-        return NULL;
-    }
-    ha_sections_warn(call, groups);
-    GPtrArray *sections = q_section_config_sections(groups->config);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < sections->len; i++) {
-        json_array_add_object_element(rows, group_json(sections->pdata[i], groups->digest));
-    }
-    return q_json_node_array(rows);
-}
-
-const ApiMethod api_ha_groups = {
-    .verb = API_GET,
-    .path = "/cluster/ha/groups",
-    .name = "ha_groups",
-    .doc = "List HA groups (deprecated; use node affinity rules).",
-    .returns = API_ROWS,
-    .columns = group_columns,
-    .access = MAY_LOOK,
-    .run = list_run,
-};
 
 static const ApiParam read_params[] = { PARAM_GROUP, { 0 } };
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const GroupArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) groups =
-        cfs != NULL ? ha_sections_read(cfs, HA_GROUPS_FILE, error) : NULL;
-    QSection *section = groups != NULL ? find_group(groups, args->group, error) : NULL;
-
-    return section != NULL ? q_json_node_object(group_json(section, groups->digest)) : NULL;
-}
-
-const ApiMethod api_ha_group_read = {
-    .verb = API_GET,
-    .path = "/cluster/ha/groups/{group}",
-    .name = "ha_group_read",
-    .doc = "Show an HA group (deprecated).",
-    .params = read_params,
-    .returns = API_OBJECT,
-    .columns = group_columns,
-    .access = MAY_LOOK,
-    .run = read_run,
-};
-
-/* ------------------------------------------------------------------ create, update, delete */
 
 static const ApiParam create_params[] = {
     PARAM_GROUP,
@@ -178,130 +137,32 @@ static const ApiParam create_params[] = {
     { 0 },
 };
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
-{
-    const GroupArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) groups =
-        cfs != NULL ? ha_sections_read(cfs, HA_GROUPS_FILE, error) : NULL;
-
-    if (groups == NULL) {
-        return NULL;
-    }
-    if (!api_given(call, "nodes")) {
-        api_blame(error, "nodes", "property is missing and it is not optional");
-        return NULL;
-    }
-    if (q_section_config_find(groups->config, args->group) != NULL) {
-        q_set_error(error, Q_ERROR_EXISTS, "ha group ID '%s' already defined", args->group);
-        return NULL;
-    }
-    QSection *section = q_section_config_add(groups->config, "group", args->group, error);
-    if (section == NULL || !apply_settings(call, cfs, args, section, error)) {
-        return NULL;
-    }
-    return ha_sections_write(groups, cfs, error) ? q_json_node_null() : NULL;
-}
-
-const ApiMethod api_ha_group_create = {
-    .verb = API_POST,
-    .path = "/cluster/ha/groups",
-    .name = "ha_group_create",
-    .doc = "Create an HA group (deprecated; use a node affinity rule).",
-    .params = create_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = create_run,
-};
-
 static const ApiParam update_params[] = {
-    PARAM_GROUP,
-    PARAMS_SETTINGS,
-    API_PARAM(GroupArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
-    API_PARAM(GroupArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse the change if the file has a different SHA-1 digest."),
-    { 0 },
+    PARAM_GROUP, PARAMS_SETTINGS, HA_PARAMS_EDIT(GroupArgs), { 0 }
 };
 
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    const GroupArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) groups =
-        cfs != NULL ? ha_sections_read(cfs, HA_GROUPS_FILE, error) : NULL;
-    QSection *section = groups != NULL ? find_group(groups, args->group, error) : NULL;
-
-    if (section == NULL || !ha_sections_check_digest(groups, args->digest, error)
-        || !ha_delete_keys(call, section, args->delete, optional_keys, error)
-        || !apply_settings(call, cfs, args, section, error)) {
-        return NULL;
-    }
-    return ha_sections_write(groups, cfs, error) ? q_json_node_null() : NULL;
-}
-
-const ApiMethod api_ha_group_update = {
-    .verb = API_PUT,
-    .path = "/cluster/ha/groups/{group}",
-    .name = "ha_group_update",
-    .doc = "Change an HA group (deprecated).",
-    .params = update_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = update_run,
-};
-
-/* A service of a group that is gone would be placed by nothing: its use is refused first. */
-static bool
-is_unused(CfsClient *cfs, const char *group, GError **error)
-{
-    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
-    GPtrArray *sections = resources != NULL ? q_section_config_sections(resources->config) : NULL;
-
-    for (guint i = 0; sections != NULL && i < sections->len; i++) {
-        const QSection *section = sections->pdata[i];
-        if (strcmp(q_section_get(section, "group", ""), group) == 0) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "ha group '%s' is used by service '%s:%s'; take it out first: "
-                               "ha-manager set %s:%s --delete group",
-                               group, q_section_type(section), q_section_id(section),
-                               q_section_type(section), q_section_id(section));
-        }
-    }
-    return sections != NULL;
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const GroupArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) groups =
-        cfs != NULL ? ha_sections_read(cfs, HA_GROUPS_FILE, error) : NULL;
-
-    if (groups == NULL || find_group(groups, args->group, error) == NULL
-        || !is_unused(cfs, args->group, error)) {
-        return NULL;
-    }
-    q_section_config_remove(groups->config, args->group);
-    return ha_sections_write(groups, cfs, error) ? q_json_node_null() : NULL;
-}
-
-const ApiMethod api_ha_group_delete = {
-    .verb = API_DELETE,
-    .path = "/cluster/ha/groups/{group}",
-    .name = "ha_group_delete",
-    .doc = "Remove an HA group (deprecated).",
-    .params = read_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = delete_run,
+const ApiSectionFile api_ha_groups = {
+    API_SECTION_LIST(GROUPS, .columns = group_columns, .access = MAY_LOOK,
+                     .doc = "List HA groups (deprecated; use node affinity rules)."),
+    API_SECTION_READ(GROUPS "/{group}", .params = read_params, .columns = group_columns,
+                     .access = MAY_LOOK, .doc = "Show an HA group (deprecated)."),
+    API_SECTION_CREATE(GROUPS, .params = create_params, .access = MAY_ACT,
+                       .doc = "Create an HA group (deprecated; use a node affinity rule)."),
+    API_SECTION_UPDATE(GROUPS "/{group}", .params = update_params, .access = MAY_ACT,
+                       .doc = "Change an HA group (deprecated)."),
+    API_SECTION_DELETE(GROUPS "/{group}", .params = read_params, .access = MAY_ACT,
+                       .doc = "Remove an HA group (deprecated)."),
+    .path = HA_GROUPS_FILE,
+    .id = "group",
+    .type = "group",
+    .keys = "nodes restricted nofailback comment",
+    .stripped = "nodes",
+    .missing = "no such ha group '%s'",
+    .exists = "ha group ID '%s' already defined",
+    .invalid_is_on = true,
+    .begin = begin,
+    .to_json = group_json,
+    .finish_list = finish_list,
+    .change = change_group,
+    .erase = erase_group,
 };

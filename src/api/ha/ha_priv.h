@@ -5,11 +5,14 @@
 #define MAY_LOOK "perm(/, Sys.Audit)"
 #define MAY_ACT "perm(/, Sys.Console)"
 
-/** ha_set_given: copies the parameters @names (blank between) to @section, if they were given. */
-void ha_set_given(ApiCall *call, QSection *section, const char *names);
+#define HA_PARAMS_EDIT(Type)                                                                       \
+    API_PARAM(Type, delete, API_LIST, .optional = true, .max_length = 4096,                        \
+              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),        \
+        API_PARAM(Type, digest, API_DIGEST, .optional = true, .max_length = 64,                    \
+                  .doc = "Refuse the change if the file has a different SHA-1 digest.")
 
-/** ha_sections_warn: of lines that nobody understands, to who lists the file. */
-void ha_sections_warn(ApiCall *call, const HaSections *sections);
+/** ha_resources_warn: tells a command about the mistakes in ha/resources.cfg. */
+void ha_resources_warn(ApiCall *call, const QSectionConfig *resources);
 
 /** ha_sid_parse: "vm:100", "ct:100" or "100". Returns: (transfer full): "vm:100"; NULL with
  * Q_ERROR_INVALID that blames `sid`. @vmid is optional. */
@@ -25,14 +28,6 @@ char *ha_guest_node(CfsClient *cfs, const char *sid, GError **error);
 
 /** ha_fence_rows: appends a status row for each of @nodes: its power devices, tested or not. */
 void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
-
-/** ha_section_json: the keys of @section; @numbers and @booleans (nullable) %NULL-terminated. */
-JsonObject *ha_section_json(const QSection *section, const char *const *numbers,
-                            const char *const *booleans);
-
-/** ha_delete_keys: removes each of @keys from @section. Errors: blames `delete`. */
-bool ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const *known,
-                    GError **error);
 
 /** ha_grace_row: adds the grace after an outage to the rows of the status, while there is one. */
 void ha_grace_row(CfsClient *cfs, JsonArray *rows);

@@ -1,30 +1,14 @@
 #pragma once
-#include "api/method.h"
+#include "api/section_file.h"
 
 /* High availability: /cluster/ha/…, what the local manager has done to guests, ha-manager's own. */
 extern const ApiMethod api_ha_index;
+extern const ApiSectionFile api_ha_resources, api_ha_rules, api_ha_groups;
 
-extern const ApiMethod api_ha_resources;
-extern const ApiMethod api_ha_resource_create;
-extern const ApiMethod api_ha_resource_read;
-extern const ApiMethod api_ha_resource_update;
-extern const ApiMethod api_ha_resource_delete;
 extern const ApiMethod api_ha_migrate;
 extern const ApiMethod api_ha_relocate;
 extern const ApiMethod api_ha_stop;
 extern const ApiMethod api_ha_maintenance;
-
-extern const ApiMethod api_ha_rules;
-extern const ApiMethod api_ha_rule_create;
-extern const ApiMethod api_ha_rule_read;
-extern const ApiMethod api_ha_rule_update;
-extern const ApiMethod api_ha_rule_delete;
-
-extern const ApiMethod api_ha_groups;
-extern const ApiMethod api_ha_group_create;
-extern const ApiMethod api_ha_group_read;
-extern const ApiMethod api_ha_group_update;
-extern const ApiMethod api_ha_group_delete;
 
 extern const ApiMethod api_ha_status;
 extern const ApiMethod api_ha_status_text;

@@ -16,14 +16,15 @@
 #include "replication/replica/own_disks.h"
 #include "cfs/client/cluster_version.h"
 
+#define RESOURCES "/cluster/ha/resources"
+#define CANNOT_DELETE "cannot delete service '%s': " /* clients match on it */
+
 static const ApiSplice option_splice = { .keys = ha_resource_options };
 
 typedef struct {
-    char *sid;
-    char *type;
+    char *sid, *type, *digest;
     GHashTable *options;
     char **delete;
-    char *digest;
     bool purge;
 } ResourceArgs;
 
@@ -32,62 +33,48 @@ typedef struct {
               .format = "pve-ha-resource-or-vm-id")
 #define PARAMS_SETTINGS API_PARAM(ResourceArgs, options, API_SPLICE, .splice = &option_splice)
 
-/* Returns: NULL if it was not given */
-static const char *
-given(const ResourceArgs *args, const char *option)
+/* The section's ID is the VMID. Returns: (transfer full) */
+static char *
+sid_of(const ApiSection *s)
 {
-    return g_hash_table_lookup(args->options, option);
+    return g_strdup_printf("%s:%s", s->type, s->id);
 }
 
 static JsonObject *
-resource_json(const QSection *section, const char *digest)
+resource_json(const ApiSection *s)
 {
-    JsonObject *row = q_schema_section_json(ha_resource_options, section);
-    g_autofree char *sid = g_strdup_printf("%s:%s", q_section_type(section), q_section_id(section));
+    JsonObject *row = api_section_json(s);
+    g_autofree char *sid =
+        g_strdup_printf("%s:%s", q_section_type(s->section), q_section_id(s->section));
 
     json_object_set_string_member(row, "sid", sid);
-    json_object_set_string_member(row, "type", q_section_type(section));
-    json_object_set_string_member(row, "digest", digest);
     if (!json_object_has_member(row, "state")) {
         json_object_set_string_member(row, "state", "started");
     }
     return row;
 }
 
-/* Only what was given is written: a default may change with a later version. */
-static void
-apply_settings(CfsClient *cfs, const ResourceArgs *args, QSection *section)
+static bool
+apply_settings(ApiSection *s, GError **error)
 {
-    q_schema_section_set(ha_resource_options, section, args->options);
-    if (g_strcmp0(given(args, "state"), "enabled") == 0) {
-        q_section_set(section, "state", "started");
+    if (g_strcmp0(api_section_value(s, "state"), "enabled") == 0) {
+        api_section_replace_value(s, "state", g_strdup("started"));
     }
     /* A default is stored only if every node knows the key. */
     for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
         if (option->since != 0 && option->standard != NULL
-            && g_strcmp0(given(args, option->name), option->standard) == 0
-            && !cluster_version_at_least(cfs, option->since)) {
-            q_section_set(section, option->name, NULL);
+            && g_strcmp0(api_section_value(s, option->name), option->standard) == 0
+            && !cluster_version_at_least(s->cfs, option->since)) {
+            api_section_replace_value(s, option->name, g_strdup(""));
         }
     }
-}
-
-static bool
-delete_options(ApiCall *call, const ResourceArgs *args, QSection *section, GError **error)
-{
-    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
-
-    for (const QKey *option = ha_resource_options; option->name != NULL; option++) {
-        g_strv_builder_add(builder, option->name);
-    }
-    g_auto(GStrv) names = g_strv_builder_end(builder);
-    return ha_delete_keys(call, section, args->delete, (const char *const *)names, error);
+    return api_section_apply(s, NULL, error);
 }
 
 static bool
 check_group(CfsClient *cfs, const ResourceArgs *args, GError **error)
 {
-    const char *group = given(args, "group");
+    const char *group = g_hash_table_lookup(args->options, "group");
 
     if (group == NULL) {
         return true;
@@ -122,11 +109,11 @@ depends_of(const QSection *section)
 
 /* Returns: (transfer full): sid to HaConfig, with only the dependencies */
 static GHashTable *
-all_depends(const HaSections *resources)
+all_depends(const QSectionConfig *resources)
 {
     GHashTable *configs =
         g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)ha_config_free);
-    GPtrArray *sections = q_section_config_sections(resources->config);
+    GPtrArray *sections = q_section_config_sections(resources);
 
     for (guint i = 0; i < sections->len; i++) {
         HaConfig *config = depends_of(sections->pdata[i]);
@@ -137,14 +124,13 @@ all_depends(const HaSections *resources)
 
 /* What it depends on is under HA too, and does not wait for it in turn. */
 static bool
-check_depends(const HaSections *resources, const ResourceArgs *args, const char *sid,
-              GError **error)
+check_depends(ApiSection *s, const char *sid, GError **error)
 {
-    if (given(args, "depends") == NULL) {
+    if (api_section_value(s, "depends") == NULL) {
         return true;
     }
-    g_auto(GStrv) depends = q_split_list(given(args, "depends"));
-    g_autoptr(GHashTable) configs = all_depends(resources);
+    g_auto(GStrv) depends = q_split_list(api_section_value(s, "depends"));
+    g_autoptr(GHashTable) configs = all_depends(s->config);
     g_autoptr(GError) cause = NULL;
 
     for (int i = 0; depends[i] != NULL; i++) {
@@ -158,20 +144,19 @@ check_depends(const HaSections *resources, const ResourceArgs *args, const char 
             return api_blame(error, "depends", "'%s' is not under HA", depends[i]);
         }
     }
-    g_hash_table_insert(args->options, g_strdup("depends"), g_strjoinv(",", depends));
+    api_section_replace_value(s, "depends", g_strjoinv(",", depends));
     return ha_order_check_depends(configs, sid, depends, &cause)
            || api_blame(error, "depends", "%s", cause->message);
 }
 
 /* A resource that it depends on may be replaced at the same time, so only a cycle is refused. */
 static bool
-check_inherited_depends(const HaSections *resources, const QSection *section, GError **error)
+check_inherited_depends(const ApiSection *s, const char *sid, GError **error)
 {
-    if (q_section_get(section, "depends", NULL) == NULL) {
+    if (q_section_get(s->section, "depends", NULL) == NULL) {
         return true;
     }
-    g_autoptr(GHashTable) configs = all_depends(resources);
-    g_autofree char *sid = g_strdup_printf("%s:%s", q_section_type(section), q_section_id(section));
+    g_autoptr(GHashTable) configs = all_depends(s->config);
     const HaConfig *config = g_hash_table_lookup(configs, sid);
     g_autoptr(GError) cause = NULL;
 
@@ -179,16 +164,6 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
            || api_blame(error, "depends",
                         "as the deleted resource had it: %s; give another value, or an empty one",
                         cause->message);
-}
-
-/* One line, as a value in a section file has to be. */
-static bool
-check_comment(const ResourceArgs *args, GError **error)
-{
-    const char *comment = given(args, "comment");
-
-    return comment == NULL || strchr(comment, '\n') == NULL
-           || api_blame(error, "comment", "must be one line");
 }
 
 /* ------------------------------------------------------------------ list */
@@ -229,86 +204,14 @@ resource_columns(void)
     return g_once(&once, build_columns, NULL);
 }
 
-static const ApiParam list_params[] = {
-    API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
-              .doc = "Only resources of this type."),
-    { 0 },
-};
-
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
+static bool
+finish_list(const ApiSection *s, JsonArray *rows, GError **error)
 {
-    const ResourceArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) resources =
-        cfs != NULL ? ha_sections_read(cfs, HA_RESOURCES_FILE, error) : NULL;
-
-    if (resources == NULL) {
-        return NULL;
-    }
-    ha_sections_warn(call, resources);
-    GPtrArray *sections = q_section_config_sections(resources->config);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < sections->len; i++) {
-        const QSection *section = sections->pdata[i];
-
-        if (args->type == NULL || strcmp(args->type, q_section_type(section)) == 0) {
-            json_array_add_object_element(rows, resource_json(section, resources->digest));
-        }
-    }
-    return q_json_node_array(rows);
+    ha_resources_warn(s->call, s->config);
+    return true;
 }
-
-const ApiMethod api_ha_resources = {
-    .verb = API_GET,
-    .path = "/cluster/ha/resources",
-    .name = "ha_resources",
-    .doc = "List HA resources.",
-    .params = list_params,
-    .returns = API_ROWS,
-    .get_columns = resource_columns,
-    .access = MAY_LOOK,
-    .run = list_run,
-};
-
-/* ------------------------------------------------------------------ read */
-
-static const ApiParam read_params[] = { PARAM_SID, { 0 } };
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const ResourceArgs *args = data;
-    g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
-    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
-    g_autoptr(HaSections) resources =
-        cfs != NULL ? ha_sections_read(cfs, HA_RESOURCES_FILE, error) : NULL;
-    QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
-
-    return section != NULL ? q_json_node_object(resource_json(section, resources->digest)) : NULL;
-}
-
-const ApiMethod api_ha_resource_read = {
-    .verb = API_GET,
-    .path = "/cluster/ha/resources/{sid}",
-    .name = "ha_resource_read",
-    .doc = "Show the configuration of an HA resource.",
-    .params = read_params,
-    .returns = API_OBJECT,
-    .get_columns = resource_columns,
-    .access = MAY_LOOK,
-    .run = read_run,
-};
 
 /* ------------------------------------------------------------------ create */
-
-static const ApiParam create_params[] = {
-    PARAM_SID,
-    API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
-              .doc = "Resource type."),
-    PARAMS_SETTINGS,
-    { 0 },
-};
 
 /* HA may have started the VM with a safe cache mode, which its configuration does not show. This
  * removes the option from each drive of @section that QEMU has opened with O_DIRECT. */
@@ -384,7 +287,7 @@ check_takeover(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
 static void
 warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const char *sid)
 {
-    const char *text = given(args, "probe");
+    const char *text = g_hash_table_lookup(args->options, "probe");
     g_autoptr(HaProbe) probe = text != NULL ? ha_probe_parse(text, NULL) : NULL;
 
     if (probe == NULL || (probe->type != HA_PROBE_PANIC && probe->type != HA_PROBE_AGENT)) {
@@ -456,93 +359,67 @@ prepare_start(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
     return true;
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
+static bool
+check_new_resource(const ApiSection *s, const char *sid, GError **error)
 {
-    const ResourceArgs *args = data;
+    const ResourceArgs *args = s->args;
+    bool container = strcmp(s->type, "ct") == 0;
     g_autoptr(GError) cause = NULL;
-    uint32_t vmid;
-    g_autofree char *sid = ha_sid_parse(args->sid, &vmid, error);
-    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
 
-    if (cfs == NULL || !check_comment(args, error) || !check_group(cfs, args, error)) {
-        return NULL;
+    if (args->type != NULL && strcmp(args->type, s->type) != 0) {
+        return api_blame(error, "type", "type '%s' does not match resource '%s'", args->type, sid);
     }
-    bool container = g_str_has_prefix(sid, "ct:");
-    if (args->type != NULL && strncmp(args->type, sid, strlen("vm")) != 0) {
-        api_blame(error, "type", "type '%s' does not match resource '%s'", args->type, sid);
-        return NULL;
-    }
-    g_autofree char *node = ha_guest_node(cfs, sid, &cause);
+    g_autofree char *node = ha_guest_node(s->cfs, sid, &cause);
     if (node == NULL && g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        api_blame(error, "sid", "%s %u does not exist; create it first",
-                  container ? "container" : "guest", vmid);
-        return NULL;
+        return api_blame(error, "sid", "%s %s does not exist; create it first",
+                         container ? "container" : "guest", s->id);
     }
     if (node == NULL) {
-        g_propagate_error(error, g_steal_pointer(&cause));
-        return NULL;
+        return q_propagate_error(error, &cause);
     }
-    if (!container && !disks_fit(call, cfs, node, vmid, error)) {
-        return NULL;
-    }
-    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
-    if (resources == NULL) {
-        return NULL;
-    }
-    if (q_section_config_find(resources->config, sid + strlen("vm:")) != NULL) {
-        q_set_error(error, Q_ERROR_EXISTS, "resource ID '%s' already defined", sid);
-        return NULL;
-    }
-    if (q_section_config_sections(resources->config)->len >= HA_RESOURCES_MAX) {
-        q_set_error(error, Q_ERROR_FULL, "the cluster has reached the limit of %d HA resources",
-                    HA_RESOURCES_MAX);
-        return NULL;
-    }
-    QSection *section = q_section_config_add(resources->config, container ? "ct" : "vm",
-                                             sid + strlen("vm:"), error);
-    if (section == NULL || !check_depends(resources, args, sid, error)) {
-        return NULL;
-    }
-    g_auto(ApiInherited) inherited = { 0 };
-    if (!api_inherit(call, vmid, resources->config, section, &inherited, error)
-        || !check_inherited_depends(resources, section, error)) {
-        return NULL;
-    }
-    apply_settings(cfs, args, section);
-    warn_of_deaf_probe(call, cfs, args, sid);
-    if ((is_to_run(section) && !prepare_start(call, cfs, sid, error))
-        || !ha_sections_write(resources, cfs, error)) {
-        return NULL;
-    }
-    api_inherit_end(call, vmid, section, &inherited);
-    return q_json_node_null();
+    return container || disks_fit(s->call, s->cfs, node, ha_sid_vmid(sid), error);
 }
 
-const ApiMethod api_ha_resource_create = {
-    .verb = API_POST,
-    .path = "/cluster/ha/resources",
-    .name = "ha_resource_create",
-    .doc = "Add a VM as an HA resource.",
-    .params = create_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = create_run,
-};
+static bool
+begin(ApiSection *s, GError **error)
+{
+    g_autofree char *sid = ha_sid_parse(s->id, NULL, error);
+
+    if (sid == NULL) {
+        return false;
+    }
+    g_free(s->id);
+    s->id = g_strdup(sid + strlen("vm:"));
+    s->type = g_str_has_prefix(sid, "ct:") ? "ct" : "vm";
+    return !s->is_new || (check_group(s->cfs, s->args, error) && check_new_resource(s, sid, error));
+}
+
+static bool
+add_resource(ApiSection *s, GError **error)
+{
+    g_autofree char *sid = sid_of(s);
+    g_auto(ApiInherited) inherited = { 0 };
+
+    if (q_section_config_sections(s->config)->len >= HA_RESOURCES_MAX) {
+        return q_set_error(error, Q_ERROR_FULL,
+                           "the cluster has reached the limit of %d HA resources",
+                           HA_RESOURCES_MAX);
+    }
+    if (!api_section_add(s, error) || !check_depends(s, sid, error)
+        || !api_inherit(s->call, ha_sid_vmid(sid), s->config, s->section, &inherited, error)
+        || !check_inherited_depends(s, sid, error) || !apply_settings(s, error)) {
+        return false;
+    }
+    warn_of_deaf_probe(s->call, s->cfs, s->args, sid);
+    if ((is_to_run(s->section) && !prepare_start(s->call, s->cfs, sid, error))
+        || !api_section_commit(s, error)) {
+        return false;
+    }
+    api_inherit_end(s->call, ha_sid_vmid(sid), s->section, &inherited);
+    return true;
+}
 
 /* ------------------------------------------------------------------ update */
-
-static const ApiParam update_params[] = {
-    PARAM_SID,
-    PARAMS_SETTINGS,
-    API_PARAM(ResourceArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
-    API_PARAM(ResourceArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse the change if the file has a different SHA-1 digest."),
-    { 0 },
-};
 
 /* Who goes on with a service that is in error would go on where it failed: it has to be switched
  * off, looked at, and switched on again. */
@@ -553,7 +430,7 @@ check_error_state(CfsClient *cfs, const ResourceArgs *args, const char *sid, GEr
     const HaService *service = ha_status_service(status, sid);
 
     if (service == NULL || service->state != HA_STATE_ERROR
-        || g_strcmp0(given(args, "state"), "disabled") == 0) {
+        || g_strcmp0(g_hash_table_lookup(args->options, "state"), "disabled") == 0) {
         return true;
     }
     return q_set_error(error, Q_ERROR_BUSY,
@@ -562,56 +439,72 @@ check_error_state(CfsClient *cfs, const ResourceArgs *args, const char *sid, GEr
                        sid, sid, sid);
 }
 
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
+static bool
+change_resource(ApiSection *s, GError **error)
 {
-    const ResourceArgs *args = data;
-    g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
-    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
-    g_autoptr(HaSections) resources =
-        cfs != NULL ? ha_sections_read(cfs, HA_RESOURCES_FILE, error) : NULL;
-    QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
-    bool was_to_run = section != NULL && is_to_run(section);
-    bool was_ignored = section != NULL && is_ignored(section);
-    g_autofree char *depends =
-        section != NULL ? g_strdup(q_section_get(section, "depends", NULL)) : NULL;
+    g_autofree char *sid = sid_of(s);
+    bool was_to_run = is_to_run(s->section), was_ignored = is_ignored(s->section);
+    g_autofree char *depends = g_strdup(q_section_get(s->section, "depends", NULL));
 
-    if (section == NULL || !ha_sections_check_digest(resources, args->digest, error)
-        || !check_comment(args, error) || !check_group(cfs, args, error)
-        || !check_error_state(cfs, args, sid, error) || !check_depends(resources, args, sid, error)
-        || !delete_options(call, args, section, error)) {
-        return NULL;
+    if (!check_group(s->cfs, s->args, error) || !check_error_state(s->cfs, s->args, sid, error)
+        || !check_depends(s, sid, error) || !apply_settings(s, error)
+        || !api_hidden_vms_check_kept(s->call, "depends", depends,
+                                      q_section_get(s->section, "depends", NULL), error)) {
+        return false;
     }
-    apply_settings(cfs, args, section);
-    if (!api_hidden_vms_check_kept(call, "depends", depends,
-                                   q_section_get(section, "depends", NULL), error)) {
-        return NULL;
+    if (was_ignored && is_to_run(s->section) && !check_takeover(s->call, s->cfs, sid, error)) {
+        return false;
     }
-    if (was_ignored && is_to_run(section) && !check_takeover(call, cfs, sid, error)) {
-        return NULL;
+    warn_of_deaf_probe(s->call, s->cfs, s->args, sid);
+    if (!was_to_run && is_to_run(s->section) && !prepare_start(s->call, s->cfs, sid, error)) {
+        return false;
     }
-    warn_of_deaf_probe(call, cfs, args, sid);
-    if (!was_to_run && is_to_run(section) && !prepare_start(call, cfs, sid, error)) {
-        return NULL;
-    }
-    return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
+    return api_section_commit(s, error);
 }
-
-const ApiMethod api_ha_resource_update = {
-    .verb = API_PUT,
-    .path = "/cluster/ha/resources/{sid}",
-    .name = "ha_resource_update",
-    .doc = "Change the configuration of an HA resource.",
-    .params = update_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = update_run,
-};
 
 /* ------------------------------------------------------------------ delete */
 
+static QSection *
+find_resource(const ApiSection *s, GError **error)
+{
+    g_autofree char *sid = sid_of(s);
+    QSection *section = ha_find_resource(&(HaSections){ .config = s->config }, sid, error);
+
+    if (section == NULL && s->call->method->verb == API_DELETE) {
+        q_prefix_error(error, CANNOT_DELETE, sid);
+    }
+    return section;
+}
+
+static bool
+erase_resource(ApiSection *s, GError **error)
+{
+    g_autofree char *sid = sid_of(s);
+    ApiCall *call = s->call;
+    /* Terraform replaces a resource by deleting it, and does not send its rules again. */
+    bool purge = api_given(call, "purge")
+                     ? ((const ResourceArgs *)s->args)->purge
+                     : call->caller == API_CALLER_COMMAND || call->caller == API_CALLER_CONSOLE;
+
+    return (api_inherit_retain(call, ha_sid_vmid(sid), s->section, error)
+            && ha_forget_resource(s->cfs, sid, purge, error))
+           || q_prefix_error(error, CANNOT_DELETE, sid);
+}
+
+/* ------------------------------------------------------------------ the rows */
+
+static const ApiParam list_params[] = {
+    API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
+              .doc = "Only resources of this type."),
+    { 0 },
+};
+static const ApiParam create_params[] = {
+    PARAM_SID,
+    API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
+              .doc = "Resource type."),
+    PARAMS_SETTINGS,
+    { 0 },
+};
 static const ApiParam delete_params[] = {
     PARAM_SID,
     API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true, .def = "1",
@@ -619,46 +512,31 @@ static const ApiParam delete_params[] = {
                      "callers than ha-manager and the web console, the default is 0."),
     { 0 },
 };
+static const ApiParam read_params[] = { PARAM_SID, { 0 } };
+static const ApiParam update_params[] = {
+    PARAM_SID, PARAMS_SETTINGS, HA_PARAMS_EDIT(ResourceArgs), { 0 }
+};
 
-static bool
-retain_settings(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
-{
-    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
-    const QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
-
-    return section != NULL && api_inherit_retain(call, ha_sid_vmid(sid), section, error);
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const ResourceArgs *args = data;
-    g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
-    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
-
-    if (cfs == NULL) {
-        return NULL;
-    }
-    /* Terraform replaces a resource by deleting it, and does not send its rules again. */
-    bool purge = api_given(call, "purge")
-                     ? args->purge
-                     : call->caller == API_CALLER_COMMAND || call->caller == API_CALLER_CONSOLE;
-    if (!retain_settings(call, cfs, sid, error) || !ha_forget_resource(cfs, sid, purge, error)) {
-        q_prefix_error(error, "cannot delete service '%s': ", sid); /* clients match on it */
-        return NULL;
-    }
-    return q_json_node_null();
-}
-
-const ApiMethod api_ha_resource_delete = {
-    .verb = API_DELETE,
-    .path = "/cluster/ha/resources/{sid}",
-    .name = "ha_resource_delete",
-    .doc = "Remove an HA resource. The VM keeps running.",
-    .params = delete_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = delete_run,
+const ApiSectionFile api_ha_resources = {
+    API_SECTION_LIST(RESOURCES, .params = list_params, .get_columns = resource_columns,
+                     .access = MAY_LOOK, .doc = "List HA resources."),
+    API_SECTION_READ(RESOURCES "/{sid}", .params = read_params, .get_columns = resource_columns,
+                     .access = MAY_LOOK, .doc = "Show the configuration of an HA resource."),
+    API_SECTION_CREATE(RESOURCES, .params = create_params, .access = MAY_ACT,
+                       .doc = "Add a VM as an HA resource."),
+    API_SECTION_UPDATE(RESOURCES "/{sid}", .params = update_params, .access = MAY_ACT,
+                       .doc = "Change the configuration of an HA resource."),
+    API_SECTION_DELETE(RESOURCES "/{sid}", .params = delete_params, .access = MAY_ACT,
+                       .doc = "Remove an HA resource. The VM keeps running."),
+    .path = HA_RESOURCES_FILE,
+    .id = "sid",
+    .exists = "resource ID '%2$s:%1$s' already defined",
+    .invalid_is_on = true,
+    .begin = begin,
+    .find = find_resource,
+    .to_json = resource_json,
+    .finish_list = finish_list,
+    .add = add_resource,
+    .change = change_resource,
+    .erase = erase_resource,
 };

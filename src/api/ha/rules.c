@@ -7,25 +7,13 @@
 #include "cfs/client/cluster_version.h"
 #include "ha/core/rules/rules.h"
 
-static const char *const boolean_keys[] = { "strict", "disable", NULL };
-static const char *const optional_keys[] = { "comment", "disable", "strict", "scope", NULL };
-static const char *const optional_node_keys[] = { "comment", "disable",  "strict",
-                                                  "scope",   "affinity", NULL };
+#define RULES "/cluster/ha/rules"
 
 typedef struct {
-    char *rule;
-    char *type;
-    char *resource;
-    char *resources;
-    char *nodes;
-    char *affinity;
-    char *scope;
-    char *comment;
-    bool strict;
-    bool disable;
+    char *rule, *type, *resource, *digest;
+    char *resources, *nodes, *affinity, *scope, *comment;
+    bool strict, disable, dry_run;
     char **delete;
-    char *digest;
-    bool dry_run;
 } RuleArgs;
 
 #define PARAM_RULE                                                                                 \
@@ -80,43 +68,20 @@ static const ApiColumn rule_columns[] = {
     { 0 },
 };
 
-static QSection *
-find_rule(const HaSections *rules, const char *id, GError **error)
-{
-    QSection *section = q_section_config_find(rules->config, id);
-
-    if (section == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "no such ha rule '%s'; see ha-manager rules list",
-                    id);
-    }
-    return section;
-}
-
-static JsonObject *
-rule_json(const QSection *section, const char *digest)
-{
-    JsonObject *row = ha_section_json(section, NULL, boolean_keys);
-
-    json_object_set_string_member(row, "rule", q_section_id(section));
-    json_object_set_string_member(row, "type", q_section_type(section));
-    json_object_set_string_member(row, "digest", digest);
-    return row;
-}
-
 /* ------------------------------------------------------------------ checking */
 
 /* What of the whole set cannot hold. */
 static GPtrArray *
-problems_of(const HaSections *rules, const GPtrArray *nodes)
+problems_of(const QSectionConfig *rules, const GPtrArray *nodes)
 {
-    g_autofree char *text = q_section_config_text(rules->config);
+    g_autofree char *text = q_section_config_text(rules);
     g_autoptr(GPtrArray) parsed = ha_rules_parse(text, NULL);
 
     return ha_rules_check(parsed, nodes);
 }
 
 static bool
-check_nodes(ApiCall *call, CfsClient *cfs, const HaRule *rule, GError **error)
+check_nodes(CfsClient *cfs, const HaRule *rule, GError **error)
 {
     g_autoptr(GPtrArray) known = ha_cluster_nodes(cfs, NULL, error);
     GHashTableIter iter;
@@ -165,18 +130,18 @@ check_resources(CfsClient *cfs, const HaRule *rule, const char *kept, GError **e
 /* The rule alone, and with the others. A new conflict always includes the rule that was changed.
  * @previous: its resources before the change; deleted ones may stay */
 static bool
-check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSection *section,
-           const char *previous, GError **error)
+check_rule(const ApiSection *s, const char *previous, GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    HaRule *rule = ha_rule_parse(section, &cause);
+    CfsClient *cfs = s->cfs;
+    HaRule *rule = ha_rule_parse(s->section, &cause);
 
     if (rule == NULL) {
         return api_blame(error, "rule", "%s", cause->message);
     }
     bool ok =
-        check_nodes(call, cfs, rule, error)
-        && (!rule->avoids || !api_given(call, "affinity")
+        check_nodes(cfs, rule, error)
+        && (!rule->avoids || !api_given(s->call, "affinity")
             || cluster_version_require(cfs, HA_RULE_AVOID_SINCE, "a rule that avoids nodes", error))
         && check_resources(cfs, rule, previous, error);
     ha_rule_free(rule);
@@ -184,11 +149,11 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
     if (nodes == NULL) {
         return false;
     }
-    g_autoptr(GPtrArray) problems = problems_of(rules, nodes);
+    g_autoptr(GPtrArray) problems = problems_of(s->config, nodes);
     for (guint i = 0; i < problems->len; i++) {
         const HaRuleProblem *problem = problems->pdata[i];
 
-        if (strcmp(problem->id, q_section_id(section)) == 0) {
+        if (strcmp(problem->id, s->id) == 0) {
             return api_blame(error, "resources", "%s", problem->text);
         }
     }
@@ -236,56 +201,25 @@ apply_separation(ApiCall *call, QSection *section, GError **error)
     return true;
 }
 
-static bool
-apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **error)
-{
-    if (api_given(call, "resources")) {
-        g_autofree char *sids = ha_full_sids(args->resources, error);
-        if (sids == NULL) {
-            return false;
-        }
-        q_section_set(section, "resources", sids);
-    }
-    if (args->comment != NULL && strchr(args->comment, '\n') != NULL) {
-        return api_blame(error, "comment", "must be one line");
-    }
-    bool of_nodes = strcmp(q_section_type(section), "node-affinity") == 0;
-    const char *foreign = of_nodes ? "scope" : "nodes";
-    if (api_given(call, foreign)) {
-        return api_blame(error, foreign, "not an option of a rule of type '%s'",
-                         q_section_type(section));
-    }
-    if (api_given(call, "nodes")) {
-        g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
-        q_section_set(section, "nodes", nodes);
-    }
-    ha_set_given(call, section, "affinity comment strict scope");
-    if (api_given(call, "disable")) {
-        /* Presence alone switches a rule off, so "on" is the key's absence. */
-        q_section_set(section, "disable", args->disable ? "1" : NULL);
-    }
-    return of_nodes || apply_separation(call, section, error);
-}
-
 /* ------------------------------------------------------------------ list and read */
 
-static const ApiParam list_params[] = {
-    PARAM_TYPE(.optional = true),
-    API_PARAM(RuleArgs, resource, API_STRING, .optional = true,
-              .doc = "Only rules that contain this resource."),
-    { 0 },
-};
-
-static bool
-is_asked_for(const RuleArgs *args, const QSection *section)
+static JsonObject *
+rule_json(const ApiSection *s)
 {
-    g_auto(GStrv) sids = q_split_list(q_section_get(section, "resources", ""));
+    const RuleArgs *args = s->args;
+    g_auto(GStrv) sids = q_split_list(q_section_get(s->section, "resources", ""));
     g_autofree char *full =
         args->resource != NULL ? ha_sid_parse(args->resource, NULL, NULL) : NULL;
 
-    return (args->type == NULL || strcmp(args->type, q_section_type(section)) == 0)
-           && (args->resource == NULL
-               || (full != NULL && g_strv_contains((const char *const *)sids, full)));
+    if (args->resource != NULL
+        && (full == NULL || !g_strv_contains((const char *const *)sids, full))) {
+        return NULL;
+    }
+    JsonObject *row = api_section_json(s);
+    if (s->place != 0) {
+        json_object_set_int_member(row, "order", s->place);
+    }
+    return row;
 }
 
 static void
@@ -309,231 +243,145 @@ add_errors(JsonObject *row, const GPtrArray *problems)
     json_object_set_object_member(row, "errors", errors);
 }
 
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
+static void
+check_lines(const QSection *section, GPtrArray *warnings)
 {
-    const RuleArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-    g_autoptr(GPtrArray) nodes = rules != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;
+    g_autoptr(GError) error = NULL;
+
+    ha_rule_free(ha_rule_parse(section, &error));
+    if (error != NULL) {
+        g_ptr_array_add(warnings, g_strdup_printf("%s; the rule is ignored", error->message));
+    }
+    q_section_check_keys(section, "resources nodes affinity scope comment", "disable strict",
+                         warnings);
+}
+
+static bool
+finish_list(const ApiSection *s, JsonArray *rows, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(s->cfs, NULL, error);
 
     if (nodes == NULL) {
-        return NULL;
+        return false;
     }
-    ha_sections_warn(call, rules);
-    g_autoptr(GPtrArray) problems = problems_of(rules, nodes);
-    GPtrArray *sections = q_section_config_sections(rules->config);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < sections->len; i++) {
-        if (is_asked_for(args, sections->pdata[i])) {
-            JsonObject *row = rule_json(sections->pdata[i], rules->digest);
-            json_object_set_int_member(row, "order", i + 1);
-            add_errors(row, problems);
-            json_array_add_object_element(rows, row);
-        }
+    api_section_warn(s, check_lines);
+    g_autoptr(GPtrArray) problems = problems_of(s->config, nodes);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        add_errors(json_array_get_object_element(rows, i), problems);
     }
-    return q_json_node_array(rows);
+    return true;
 }
-
-const ApiMethod api_ha_rules = {
-    .verb = API_GET,
-    .path = "/cluster/ha/rules",
-    .name = "ha_rules",
-    .doc = "List rules and their conflicts.",
-    .params = list_params,
-    .returns = API_ROWS,
-    .columns = rule_columns,
-    .access = MAY_LOOK,
-    .run = list_run,
-};
-
-static const ApiParam read_params[] = { PARAM_RULE, { 0 } };
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const RuleArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-    QSection *section = rules != NULL ? find_rule(rules, args->rule, error) : NULL;
-
-    return section != NULL ? q_json_node_object(rule_json(section, rules->digest)) : NULL;
-}
-
-const ApiMethod api_ha_rule_read = {
-    .verb = API_GET,
-    .path = "/cluster/ha/rules/{rule}",
-    .name = "ha_rule_read",
-    .doc = "Show one rule.",
-    .params = read_params,
-    .returns = API_OBJECT,
-    .columns = rule_columns,
-    .access = MAY_LOOK,
-    .run = read_run,
-};
 
 /* ------------------------------------------------------------------ changing */
 
-static const ApiParam create_params[] = {
-    PARAM_TYPE(.optional = false),
-    API_PARAM(RuleArgs, rule, API_STRING, .doc = "Name of the rule.", .format = "pve-configid"),
-    PARAMS_SETTINGS,
-    PARAM_DRY_RUN,
-    { 0 },
-};
-
 static bool
-check_needed(ApiCall *call, const RuleArgs *args, GError **error)
+is_of_nodes(const ApiSection *s)
 {
-    bool of_nodes = strcmp(args->type, "node-affinity") == 0;
-    const char *other = of_nodes ? "nodes" : "affinity";
-    bool ok = true;
-
-    if (!api_given(call, "resources")) {
-        ok = api_blame(error, "resources", "property is missing and it is not optional");
-    }
-    if (!api_given(call, other)) {
-        ok = api_blame(error, other, "property is missing and it is not optional");
-    }
-    return ok;
+    return g_strcmp0(s->type, "node-affinity") == 0;
 }
 
-static JsonNode *
-write_or_preview(ApiCall *call, const HaSections *rules, CfsClient *cfs, bool dry_run,
-                 GError **error)
+static bool
+begin(ApiSection *s, GError **error)
 {
-    g_autofree char *text = q_section_config_text(rules->config);
+    return api_section_require(s, is_of_nodes(s) ? "resources nodes" : "resources affinity", error);
+}
+
+static bool
+apply_settings(ApiSection *s, GError **error)
+{
+    const char *foreign = is_of_nodes(s) ? "scope" : "nodes";
+    const char *deletable =
+        is_of_nodes(s) ? "comment disable strict scope affinity" : "comment disable strict scope";
+
+    if (api_given(s->call, "resources")) {
+        char *sids = ha_full_sids(api_section_value(s, "resources"), error);
+        if (sids == NULL) {
+            return false;
+        }
+        api_section_replace_value(s, "resources", sids);
+    }
+    if (!api_section_apply(s, deletable, error)) {
+        return false;
+    }
+    if (api_given(s->call, foreign)) {
+        return api_blame(error, foreign, "not an option of a rule of type '%s'", s->type);
+    }
+    return is_of_nodes(s) || apply_separation(s->call, s->section, error);
+}
+
+static bool
+write_or_preview(ApiSection *s, GError **error)
+{
+    g_autofree char *text = q_section_config_text(s->config);
     g_autoptr(JsonObject) files = q_json_with_string(HA_RULES_FILE, text);
     PreflightRequest request = { PREFLIGHT_CHANGE, .files = files };
 
-    if (dry_run) {
-        JsonNode *preview = ha_preview_rules(text, error);
-
-        if (preview != NULL) {
-            api_preflight_dry_run(call, &request, json_node_get_object(preview));
+    if (((const RuleArgs *)s->args)->dry_run) {
+        s->response = ha_preview_rules(text, error);
+        if (s->response != NULL) {
+            api_preflight_dry_run(s->call, &request, json_node_get_object(s->response));
         }
-        return preview;
+        return s->response != NULL;
     }
-    api_preflight(call, &request);
-    ha_warn_admission_of_rules(call, text);
-    return ha_sections_write(rules, cfs, error) ? q_json_node_null() : NULL;
+    api_preflight(s->call, &request);
+    ha_warn_admission_of_rules(s->call, text);
+    return api_section_commit(s, error);
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
+static bool
+change_rule(ApiSection *s, GError **error)
 {
-    const RuleArgs *args = data;
-    CfsClient *cfs = check_needed(call, args, error) ? api_cfs(call, error) : NULL;
-    g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-
-    if (rules == NULL) {
-        return NULL;
+    if (!s->is_new && strcmp(s->type, q_section_type(s->section)) != 0) {
+        return api_blame(error, "type", "rule '%s' is of type '%s'", s->id,
+                         q_section_type(s->section));
     }
-    if (q_section_config_find(rules->config, args->rule) != NULL) {
-        q_set_error(error, Q_ERROR_EXISTS, "HA rule '%s' already defined", args->rule);
-        return NULL;
-    }
-    QSection *section = q_section_config_add(rules->config, args->type, args->rule, error);
-    if (section == NULL || !apply_settings(call, args, section, error)
-        || !check_rule(call, cfs, rules, section, "", error)) {
-        return NULL;
-    }
-    return write_or_preview(call, rules, cfs, args->dry_run, error);
+    g_autofree char *previous =
+        g_strdup(s->is_new ? "" : q_section_get(s->section, "resources", ""));
+    return apply_settings(s, error)
+           && api_hidden_vms_check_kept(s->call, "resources", previous,
+                                        q_section_get(s->section, "resources", NULL), error)
+           && check_rule(s, previous, error) && write_or_preview(s, error);
 }
 
-const ApiMethod api_ha_rule_create = {
-    .verb = API_POST,
-    .path = "/cluster/ha/rules",
-    .name = "ha_rule_create",
-    .doc = "Create a rule.",
-    .params = create_params,
-    .returns = API_ANY,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = create_run,
-};
+/* ------------------------------------------------------------------ the rows */
 
-static const ApiParam update_params[] = {
-    PARAM_RULE,
-    PARAM_TYPE(.optional = false),
-    PARAMS_SETTINGS,
-    API_PARAM(RuleArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
-    API_PARAM(RuleArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse the change if the file has a different SHA-1 digest."),
-    PARAM_DRY_RUN,
+static const ApiParam list_params[] = {
+    PARAM_TYPE(.optional = true),
+    API_PARAM(RuleArgs, resource, API_STRING, .optional = true,
+              .doc = "Only rules that contain this resource."),
     { 0 },
 };
-
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    const RuleArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-    QSection *section = rules != NULL ? find_rule(rules, args->rule, error) : NULL;
-
-    if (section == NULL || !ha_sections_check_digest(rules, args->digest, error)) {
-        return NULL;
-    }
-    if (strcmp(args->type, q_section_type(section)) != 0) {
-        api_blame(error, "type", "rule '%s' is of type '%s'", args->rule, q_section_type(section));
-        return NULL;
-    }
-    g_autofree char *previous = g_strdup(q_section_get(section, "resources", ""));
-    bool of_nodes = strcmp(args->type, "node-affinity") == 0;
-    if (!ha_delete_keys(call, section, args->delete, of_nodes ? optional_node_keys : optional_keys,
-                        error)
-        || !apply_settings(call, args, section, error)
-        || !api_hidden_vms_check_kept(call, "resources", previous,
-                                      q_section_get(section, "resources", NULL), error)
-        || !check_rule(call, cfs, rules, section, previous, error)) {
-        return NULL;
-    }
-    return write_or_preview(call, rules, cfs, args->dry_run, error);
-}
-
-const ApiMethod api_ha_rule_update = {
-    .verb = API_PUT,
-    .path = "/cluster/ha/rules/{rule}",
-    .name = "ha_rule_update",
-    .doc = "Change a rule.",
-    .params = update_params,
-    .returns = API_ANY,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = update_run,
+static const ApiParam id_params[] = { PARAM_RULE, { 0 } };
+static const ApiParam create_params[] = {
+    PARAM_TYPE(.optional = false), PARAM_RULE, PARAMS_SETTINGS, PARAM_DRY_RUN, { 0 },
+};
+static const ApiParam update_params[] = {
+    PARAM_RULE,      PARAM_TYPE(.optional = false),
+    PARAMS_SETTINGS, HA_PARAMS_EDIT(RuleArgs),
+    PARAM_DRY_RUN,   { 0 },
 };
 
-static const ApiParam delete_params[] = { PARAM_RULE, { 0 } };
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const RuleArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-
-    if (rules == NULL || find_rule(rules, args->rule, error) == NULL) {
-        return NULL;
-    }
-    q_section_config_remove(rules->config, args->rule);
-    return ha_sections_write(rules, cfs, error) ? q_json_node_null() : NULL;
-}
-
-const ApiMethod api_ha_rule_delete = {
-    .verb = API_DELETE,
-    .path = "/cluster/ha/rules/{rule}",
-    .name = "ha_rule_delete",
-    .doc = "Remove a rule.",
-    .params = delete_params,
-    .access = MAY_ACT,
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = delete_run,
+const ApiSectionFile api_ha_rules = {
+    API_SECTION_LIST(RULES, .params = list_params, .columns = rule_columns, .access = MAY_LOOK,
+                     .doc = "List rules and their conflicts."),
+    API_SECTION_READ(RULES "/{rule}", .params = id_params, .columns = rule_columns,
+                     .access = MAY_LOOK, .doc = "Show one rule."),
+    API_SECTION_CREATE(RULES, .params = create_params, .returns = API_ANY, .access = MAY_ACT,
+                       .doc = "Create a rule."),
+    API_SECTION_UPDATE(RULES "/{rule}", .params = update_params, .returns = API_ANY,
+                       .access = MAY_ACT, .doc = "Change a rule."),
+    API_SECTION_DELETE(RULES "/{rule}", .params = id_params, .access = MAY_ACT,
+                       .doc = "Remove a rule."),
+    .path = HA_RULES_FILE,
+    .id = "rule",
+    .keys = "resources nodes affinity comment strict scope disable",
+    .stripped = "nodes",
+    .flags = "disable", /* its presence alone switches a rule off */
+    .missing = "no such ha rule '%s'; see ha-manager rules list",
+    .exists = "HA rule '%s' already defined",
+    .invalid_is_on = true,
+    .begin = begin,
+    .to_json = rule_json,
+    .finish_list = finish_list,
+    .change = change_rule,
 };

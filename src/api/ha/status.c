@@ -116,7 +116,7 @@ view_read(View *view, ApiCall *call, GError **error)
     view->pauses =
         g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
     if (view->resources != NULL) {
-        ha_sections_warn(call, view->resources);
+        ha_resources_warn(call, view->resources->config);
     }
     return view->resources != NULL && view->nodes != NULL;
 }

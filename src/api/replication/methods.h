@@ -1,12 +1,8 @@
 #pragma once
-#include "api/method.h"
+#include "api/section_file.h"
 
 /* Replication: the jobs of the cluster, and how those of a node are doing. */
-extern const ApiMethod api_replication_index;
-extern const ApiMethod api_replication_create;
-extern const ApiMethod api_replication_read;
-extern const ApiMethod api_replication_update;
-extern const ApiMethod api_replication_delete;
+extern const ApiSectionFile api_replication_jobs;
 extern const ApiMethod api_replication_copies;
 extern const ApiMethod api_replication_diverged_restore;
 extern const ApiMethod api_replication_diverged_export_task;

@@ -452,11 +452,7 @@ const ApiMethod api_replication_schedule_now = {
 };
 
 const ApiMethod *const api_replication_methods[] = {
-    &api_replication_index,
-    &api_replication_create,
-    &api_replication_read,
-    &api_replication_update,
-    &api_replication_delete,
+    API_SECTION_METHODS(api_replication_jobs),
     &api_replication_accept_replaced,
     &api_replication_status,
     &api_replication_job,

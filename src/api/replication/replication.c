@@ -19,27 +19,15 @@
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
  * replicate it changes them. */
 
-static const char *const number_keys[] = { "rate", "sync-timeout", NULL };
-static const char *const boolean_keys[] = { "disable", "sync", NULL };
-static const char *const optional_keys[] = { "comment",  "disable",      "rate",
-                                             "schedule", "source",       "remove_job",
-                                             "sync",     "sync-timeout", "verify-schedule",
-                                             NULL };
+#define JOBS "/cluster/replication"
 
 typedef struct {
-    char *id;
-    char *type;
-    char *target;
-    char *schedule, *verify_schedule;
-    char *comment;
-    char *source;
-    char *remove_job;
+    char *id, *type, *target, *digest;
+    char *schedule, *verify_schedule, *comment, *source, *remove_job;
     double rate;
-    bool disable, sync;
     int64_t sync_timeout;
+    bool disable, sync, keep, force;
     char **delete;
-    char *digest;
-    bool keep, force;
 } JobArgs;
 
 static bool
@@ -107,54 +95,24 @@ guest_of(const char *id)
     return plain != NULL ? vmid : 0;
 }
 
-static bool
-may(ApiCall *call, const char *id, const char *privilege)
-{
-    g_autofree char *path = g_strdup_printf("/vms/%u", guest_of(id));
-
-    return api_may(call, path, privilege);
-}
-
-static bool
-check_may(ApiCall *call, const char *id, const char *privilege, GError **error)
-{
-    return may(call, id, privilege)
-           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, %s)",
-                          guest_of(id), privilege);
-}
-
-static QSection *
-find_job(const HaSections *jobs, const char *given, GError **error)
-{
-    g_autofree char *id = replication_id_parse(given, NULL, NULL);
-    QSection *section = q_section_config_find(jobs->config, id);
-
-    if (section == NULL) {
-        /* Terraform recognizes a deleted job by "does not exist". */
-        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s': it does not exist", id);
-    }
-    return section;
-}
-
 static JsonObject *
-job_json(const QSection *section, const char *digest)
+job_json(const ApiSection *s)
 {
-    JsonObject *row = ha_section_json(section, number_keys, boolean_keys);
-    const char *comment = q_section_get(section, "comment", NULL);
-    g_autofree char *plain = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
     uint32_t vmid = 0, number = 0;
-    g_autofree char *id = replication_id_parse(q_section_id(section), &vmid, &number);
+    g_autofree char *id = replication_id_parse(q_section_id(s->section), &vmid, &number);
 
-    json_object_set_string_member(row, "id", q_section_id(section));
-    json_object_set_string_member(row, "type", q_section_type(section));
+    if (s->place != 0 && (id == NULL || !api_require(s->call, "VM.Audit", NULL, "/vms/%u", vmid))) {
+        return NULL;
+    }
+    JsonObject *row = api_section_json(s);
+    const char *comment = q_section_get(s->section, "comment", NULL);
+    g_autofree char *plain = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
     json_object_set_int_member(row, "guest", vmid);
     json_object_set_int_member(row, "jobnum", number);
     q_json_set_optional(row, "comment", plain);
-    if (q_section_get(section, "rate", NULL) != NULL) {
-        json_object_set_double_member(row, "rate",
-                                      g_ascii_strtod(q_section_get(section, "rate", "0"), NULL));
+    if (s->place != 0) {
+        json_object_remove_member(row, "digest");
     }
-    q_json_set_optional(row, "digest", digest);
     return row;
 }
 
@@ -170,27 +128,6 @@ by_guest(gconstpointer a, gconstpointer b)
 
     return vmid[0] != vmid[1] ? (vmid[0] > vmid[1]) - (vmid[0] < vmid[1])
                               : (number[0] > number[1]) - (number[0] < number[1]);
-}
-
-static JsonNode *
-index_run(ApiCall *call, const void *data, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(HaSections) jobs = cfs != NULL ? ha_sections_read(cfs, REPLICATION_CFG, error) : NULL;
-
-    if (jobs == NULL) {
-        return NULL;
-    }
-    JsonArray *rows = json_array_new();
-    GPtrArray *sections = q_section_config_sections(jobs->config);
-    g_ptr_array_sort(sections, by_guest);
-    for (guint i = 0; i < sections->len; i++) {
-        const char *id = q_section_id(sections->pdata[i]);
-        if (guest_of(id) != 0 && may(call, id, "VM.Audit")) {
-            json_array_add_object_element(rows, job_json(sections->pdata[i], NULL));
-        }
-    }
-    return q_json_node_array(rows);
 }
 
 static const ApiColumn job_columns[] = {
@@ -211,87 +148,29 @@ static const ApiColumn job_columns[] = {
     { 0 },
 };
 
-const ApiMethod api_replication_index = {
-    .verb = API_GET,
-    .path = "/cluster/replication",
-    .doc = "Replication jobs of the cluster.",
-    .returns = API_ROWS,
-    .columns = job_columns,
-    .access = "all+",
-    .run = index_run,
-};
-
-static const ApiParam one_params[] = { PARAM_ID, { 0 } };
-
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const JobArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-
-    if (cfs == NULL || !check_may(call, args->id, "VM.Audit", error)) {
-        return NULL;
-    }
-    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
-    return section != NULL ? q_json_node_object(job_json(section, jobs->digest)) : NULL;
-}
-
-const ApiMethod api_replication_read = {
-    .verb = API_GET,
-    .path = "/cluster/replication/{id}",
-    .doc = "One replication job.",
-    .params = one_params,
-    .returns = API_OBJECT,
-    .columns = job_columns,
-    .access = "all+",
-    .run = read_run,
-};
-
 /* ------------------------------------------------------------------ changing */
 
-static void
-apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
+static bool
+apply_settings(ApiSection *s, GError **error)
 {
-    if (api_given(call, "schedule")) {
-        g_autofree char *schedule = g_strstrip(g_strdup(args->schedule));
-        q_section_set(section, "schedule", schedule);
+    const JobArgs *args = s->args;
+    char rate[G_ASCII_DTOSTR_BUF_SIZE];
+
+    if (api_given(s->call, "rate")) {
+        api_section_replace_value(
+            s, "rate", g_strdup(g_ascii_formatd(rate, sizeof rate, "%.15g", args->rate)));
     }
-    if (api_given(call, "verify-schedule")) {
-        g_autofree char *schedule = g_strstrip(g_strdup(args->verify_schedule));
-        q_section_set(section, "verify-schedule", schedule);
+    if (args->comment != NULL) {
+        api_section_replace_value(s, "comment", replication_comment_encode(args->comment));
     }
-    if (api_given(call, "rate")) {
-        char text[G_ASCII_DTOSTR_BUF_SIZE];
-        q_section_set(section, "rate", g_ascii_formatd(text, sizeof text, "%.15g", args->rate));
-    }
-    if (api_given(call, "comment")) {
-        g_autofree char *encoded = replication_comment_encode(args->comment);
-        q_section_set(section, "comment", encoded);
-    }
-    if (api_given(call, "disable")) {
-        q_section_set(section, "disable", args->disable ? "1" : NULL);
-    }
-    if (api_given(call, "sync")) {
-        q_section_set(section, "sync", args->sync ? "1" : NULL);
-    }
-    if (api_given(call, "sync-timeout")) {
-        g_autofree char *seconds = g_strdup_printf("%" G_GINT64_FORMAT, args->sync_timeout);
-        q_section_set(section, "sync-timeout", seconds);
-    }
-    if (api_given(call, "source")) {
-        q_section_set(section, "source", args->source);
-    }
-    if (api_given(call, "remove_job")) {
-        q_section_set(section, "remove_job", args->remove_job);
-    }
+    return api_section_apply(s, NULL, error);
 }
 
 /* Before the settings are applied. A job that is synchronous already can always be sent back. */
 static bool
-check_sync(const HaSections *jobs, const JobArgs *args, GError **error)
+check_sync(const QSectionConfig *jobs, const JobArgs *args, GError **error)
 {
-    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    g_autoptr(GPtrArray) present = replication_jobs(jobs, NULL);
     uint32_t vmid = 0;
     g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
 
@@ -309,12 +188,12 @@ check_sync(const HaSections *jobs, const JobArgs *args, GError **error)
 
 /* A VM has one synchronous job. If another job has taken that role since, it keeps it. */
 static bool
-check_inherited_sync(const HaSections *jobs, QSection *section, GError **error)
+check_inherited_sync(const QSectionConfig *jobs, QSection *section, GError **error)
 {
     if (!q_section_get_bool(section, "sync", false)) {
         return true;
     }
-    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    g_autoptr(GPtrArray) present = replication_jobs(jobs, NULL);
     const char *id = q_section_id(section);
 
     for (guint i = 0; i < present->len; i++) {
@@ -372,10 +251,10 @@ check_volumes(ApiCall *call, CfsClient *cfs, const char *node, const char *targe
 
 /* One job for each guest and target. */
 static bool
-check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *node,
-             const char *target, uint32_t vmid, GError **error)
+check_target(CfsClient *cfs, const QSectionConfig *jobs, const char *node, const char *target,
+             uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    g_autoptr(GPtrArray) present = replication_jobs(jobs, NULL);
 
     if (!ha_check_node(cfs, "target", target, false, error)) {
         return false;
@@ -394,10 +273,10 @@ check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *
 }
 
 static bool
-check_count(CfsClient *cfs, const HaSections *jobs, const char *source, const char *target,
+check_count(CfsClient *cfs, const QSectionConfig *jobs, const char *source, const char *target,
             GError **error)
 {
-    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    g_autoptr(GPtrArray) present = replication_jobs(jobs, NULL);
     g_autoptr(GArray) vmids = guest_list(cfs, source, error);
     g_autoptr(GHashTable) here = g_hash_table_new(NULL, NULL);
     int sent = 0, received = 0;
@@ -422,97 +301,64 @@ check_count(CfsClient *cfs, const HaSections *jobs, const char *source, const ch
                           is_source ? "source" : "target");
 }
 
-static bool
-add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
+/* Returns: (transfer full): the node of the new job's VM */
+static char *
+find_source(const ApiSection *s, GError **error)
 {
+    const JobArgs *args = s->args;
     uint32_t vmid, number;
-    g_autofree char *id = replication_id_parse(args->id, &vmid, &number);
+    g_autofree char *id = replication_id_parse(s->id, &vmid, &number);
     g_autoptr(GError) unknown = NULL;
-    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, &unknown);
-    g_autofree char *node = jobs != NULL ? guest_find_node(cfs, vmid, &unknown) : NULL;
+    g_autofree char *node = guest_find_node(s->cfs, vmid, &unknown);
 
     if (unknown != NULL) {
-        return q_propagate_error(error, &unknown);
+        q_propagate_error(error, &unknown);
+    } else if (node == NULL) {
+        api_blame(error, "id", "there is no VM %u", vmid);
+    } else if (number == REPLICATION_MOVING) {
+        api_blame(error, "id", "job number %u is reserved for migrations: choose another", number);
+    } else if (args->target == NULL) {
+        api_blame(error, "target", "property is missing and it is not optional");
+    } else if (args->source != NULL && strcmp(args->source, node) != 0) {
+        api_blame(error, "source", "VM %u is on node '%s'", vmid, node);
+    } else {
+        return g_steal_pointer(&node);
     }
-    if (node == NULL) {
-        return api_blame(error, "id", "there is no VM %u", vmid);
-    }
-    if (number == REPLICATION_MOVING) {
-        return api_blame(error, "id", "job number %u is reserved for migrations: choose another",
-                         number);
-    }
-    if (args->target == NULL) {
-        return api_blame(error, "target", "property is missing and it is not optional");
-    }
-    if (args->source != NULL && strcmp(args->source, node) != 0) {
-        return api_blame(error, "source", "VM %u is on node '%s'", vmid, node);
-    }
-    if (q_section_config_find(jobs->config, id) != NULL) {
-        return api_blame(error, "id", "job '%s' already exists", id);
-    }
-    if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
-        || !check_count(cfs, jobs, node, args->target, error)
-        || !check_volumes(call, cfs, node, args->target, vmid, error)
-        || !check_sync(jobs, args, error)) {
-        return false;
-    }
-    QSection *section = q_section_config_add(jobs->config, "local", id, error);
+    return NULL;
+}
+
+static bool
+add_job(ApiSection *s, GError **error)
+{
+    const JobArgs *args = s->args;
+    uint32_t vmid = guest_of(s->id);
+    g_autofree char *node = find_source(s, error);
     g_auto(ApiInherited) inherited = { 0 };
-    q_section_set(section, "target", args->target);
-    if (!api_inherit(call, vmid, jobs->config, section, &inherited, error)
-        || !check_inherited_sync(jobs, section, error)) {
+
+    if (node == NULL || !check_target(s->cfs, s->config, node, args->target, vmid, error)
+        || !check_count(s->cfs, s->config, node, args->target, error)
+        || !check_volumes(s->call, s->cfs, node, args->target, vmid, error)
+        || !check_sync(s->config, args, error) || !api_section_add(s, error)) {
         return false;
     }
-    apply_settings(call, args, section);
-    q_section_set(section, "source", node);
-    q_section_arrange(section, "target");
+    q_section_set(s->section, "target", args->target);
+    if (!api_inherit(s->call, vmid, s->config, s->section, &inherited, error)
+        || !check_inherited_sync(s->config, s->section, error) || !apply_settings(s, error)) {
+        return false;
+    }
+    q_section_set(s->section, "source", node);
+    q_section_arrange(s->section, "target");
     /* The scheduler does so, too, but not between a deletion by force and this. */
-    replication_forget_ended(id);
-    verify_record_remove(cfs, id);
-    if (!ha_sections_commit(jobs, cfs, error)) {
+    replication_forget_ended(s->id);
+    verify_record_remove(s->cfs, s->id);
+    if (!api_section_commit(s, error)) {
         return false;
     }
-    api_inherit_end(call, vmid, section, &inherited);
+    api_inherit_end(s->call, vmid, s->section, &inherited);
+    points_warn_staying(s->cfs, vmid, api_say, s->call);
+    api_sync_caution_job(s->call, s->id);
     return true;
 }
-
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
-{
-    const JobArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    uint32_t vmid = 0;
-    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
-
-    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)
-        || !add_job(call, cfs, args, error)) {
-        return NULL;
-    }
-    points_warn_staying(cfs, vmid, api_say, call);
-    api_sync_caution_job(call, id);
-    return q_json_node_null();
-}
-
-static const ApiParam create_params[] = {
-    PARAM_ID,
-    API_PARAM(JobArgs, type, API_ENUM, API_VALUES("local"),
-              .doc = "Between nodes of this cluster."),
-    API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Target node."),
-    PARAMS_SETTINGS,
-    { 0 },
-};
-
-const ApiMethod api_replication_create = {
-    .verb = API_POST,
-    .path = "/cluster/replication",
-    .doc = "Create a job that replicates a VM's disks to another node.",
-    .params = create_params,
-    .access = "all+",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = create_run,
-};
 
 static bool
 check_removal(ApiCall *call, const QSection *section, bool force, GError **error)
@@ -528,6 +374,82 @@ check_removal(ApiCall *call, const QSection *section, bool force, GError **error
     return api_check_removal(call, &removal, error);
 }
 
+static bool
+change_job(ApiSection *s, GError **error)
+{
+    const JobArgs *args = s->args;
+    bool becomes_sync = args->sync && !q_section_get_bool(s->section, "sync", false);
+
+    if (!check_sync(s->config, args, error)
+        || (args->remove_job != NULL && !check_removal(s->call, s->section, false, error))
+        || !apply_settings(s, error)
+        || (args->remove_job != NULL
+            && !api_inherit_retain(s->call, guest_of(s->id), s->section, error))
+        || !api_section_commit(s, error)) {
+        return false;
+    }
+    if (becomes_sync) {
+        api_sync_caution_job(s->call, s->id);
+    }
+    return true;
+}
+
+static bool
+erase_job(ApiSection *s, GError **error)
+{
+    const JobArgs *args = s->args;
+
+    if (!check_removal(s->call, s->section, args->force, error)) {
+        return false;
+    }
+    /* No node has a guest that is gone, to end its jobs; copies that nobody wants go by themselves.
+     */
+    g_autoptr(GError) unknown = NULL;
+    g_autofree char *node = guest_find_node(s->cfs, guest_of(s->id), &unknown);
+    bool is_gone = node == NULL && unknown == NULL;
+    if (!is_gone && !api_inherit_retain(s->call, guest_of(s->id), s->section, error)) {
+        return false;
+    }
+    if (args->force || (is_gone && !args->keep)) {
+        return api_section_erase(s, error);
+    }
+    q_section_set(s->section, "remove_job", args->keep ? "local" : "full");
+    return api_section_commit(s, error);
+}
+
+static bool
+begin(ApiSection *s, GError **error)
+{
+    const JobArgs *args = s->args;
+    ApiVerb verb = s->call->method->verb;
+    uint32_t vmid = 0;
+
+    g_free(s->id);
+    s->id = replication_id_parse(args->id, &vmid, NULL);
+    if (!api_require(s->call, verb == API_GET ? "VM.Audit" : "VM.Replicate", error, "/vms/%u",
+                     vmid)) {
+        return false;
+    }
+    if (args->keep && args->force) {
+        return api_blame(error, "keep", "cannot be used together with 'force'");
+    }
+    if (verb == API_DELETE || (verb == API_PUT && args->remove_job != NULL)) {
+        api_preflight(s->call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ the rows */
+
+static const ApiParam one_params[] = { PARAM_ID, { 0 } };
+static const ApiParam create_params[] = {
+    PARAM_ID,
+    API_PARAM(JobArgs, type, API_ENUM, API_VALUES("local"),
+              .doc = "Between nodes of this cluster."),
+    API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Target node."),
+    PARAMS_SETTINGS,
+    { 0 },
+};
 static const ApiParam update_params[] = {
     PARAM_ID,
     PARAMS_SETTINGS,
@@ -537,51 +459,6 @@ static const ApiParam update_params[] = {
               .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
-
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    const JobArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-
-    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)) {
-        return NULL;
-    }
-    if (args->remove_job != NULL) {
-        api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
-    }
-    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
-    if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
-        || !check_sync(jobs, args, error)
-        || (args->remove_job != NULL && !check_removal(call, section, false, error))
-        || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
-        return NULL;
-    }
-    bool becomes_sync = args->sync && !q_section_get_bool(section, "sync", false);
-    apply_settings(call, args, section);
-    if ((args->remove_job != NULL && !api_inherit_retain(call, guest_of(args->id), section, error))
-        || !ha_sections_commit(jobs, cfs, error)) {
-        return NULL;
-    }
-    if (becomes_sync) {
-        api_sync_caution_job(call, q_section_id(section));
-    }
-    return q_json_node_null();
-}
-
-const ApiMethod api_replication_update = {
-    .verb = API_PUT,
-    .path = "/cluster/replication/{id}",
-    .doc = "Change a replication job.",
-    .params = update_params,
-    .access = "all+",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = update_run,
-};
-
 static const ApiParam delete_params[] = {
     PARAM_ID,
     API_PARAM(JobArgs, keep, API_BOOLEAN, .optional = true, .def = "0",
@@ -592,49 +469,30 @@ static const ApiParam delete_params[] = {
     { 0 },
 };
 
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const JobArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-
-    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)) {
-        return NULL;
-    }
-    if (args->keep && args->force) {
-        api_blame(error, "keep", "cannot be used together with 'force'");
-        return NULL;
-    }
-    api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
-    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
-    if (section == NULL || !check_removal(call, section, args->force, error)) {
-        return NULL;
-    }
-    /* No node has a guest that is gone, to end its jobs; copies that nobody wants go by themselves.
-     */
-    g_autoptr(GError) unknown = NULL;
-    g_autofree char *node = guest_find_node(cfs, guest_of(args->id), &unknown);
-    bool is_gone = node == NULL && unknown == NULL;
-    if (!is_gone && !api_inherit_retain(call, guest_of(args->id), section, error)) {
-        return NULL;
-    }
-    if (args->force || (is_gone && !args->keep)) {
-        q_section_config_remove(jobs->config, q_section_id(section));
-    } else {
-        q_section_set(section, "remove_job", args->keep ? "local" : "full");
-    }
-    return ha_sections_commit(jobs, cfs, error) ? q_json_node_null() : NULL;
-}
-
-const ApiMethod api_replication_delete = {
-    .verb = API_DELETE,
-    .path = "/cluster/replication/{id}",
-    .doc = "Mark a replication job and its replica for removal.",
-    .params = delete_params,
-    .access = "all+",
-    .as_root = true,
-    .needs_quorum = true,
-    .again = true,
-    .run = delete_run,
+const ApiSectionFile api_replication_jobs = {
+    API_SECTION_LIST(JOBS, .columns = job_columns, .access = "all+",
+                     .doc = "Replication jobs of the cluster."),
+    API_SECTION_READ(JOBS "/{id}", .params = one_params, .columns = job_columns, .access = "all+",
+                     .doc = "One replication job."),
+    API_SECTION_CREATE(JOBS, .params = create_params, .access = "all+",
+                       .doc = "Create a job that replicates a VM's disks to another node."),
+    API_SECTION_UPDATE(JOBS "/{id}", .params = update_params, .access = "all+",
+                       .doc = "Change a replication job."),
+    API_SECTION_DELETE(JOBS "/{id}", .params = delete_params, .access = "all+",
+                       .doc = "Mark a replication job and its replica for removal."),
+    .path = REPLICATION_CFG,
+    .id = "id",
+    .keys = "schedule verify-schedule rate comment disable sync sync-timeout source remove_job",
+    .stripped = "schedule verify-schedule",
+    .flags = "disable sync",
+    .missing = "no such job '%s': it does not exist", /* Terraform looks for "does not exist" */
+    .exists = "job '%s' already exists",
+    .blames_id = true,
+    .invalid_is_on = true,
+    .begin = begin,
+    .to_json = job_json,
+    .compare = by_guest,
+    .add = add_job,
+    .change = change_job,
+    .erase = erase_job,
 };

@@ -5,14 +5,11 @@
 #include "cfs/client/queries.h"
 #include "cluster/corosync_conf.h"
 
-#define DIGEST_TEXT "detected modified configuration - file changed by other user? Try again."
-
 void
 ha_sections_free(HaSections *sections)
 {
     if (sections != NULL) {
         q_section_config_free(sections->config);
-        g_free(sections->digest);
         g_free(sections);
     }
 }
@@ -30,15 +27,7 @@ ha_sections_read(CfsClient *cfs, const char *path, GError **error)
     sections->path = path;
     sections->config = q_section_config_parse(text);
     sections->version = version;
-    sections->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
     return sections;
-}
-
-bool
-ha_sections_check_digest(const HaSections *sections, const char *digest, GError **error)
-{
-    return digest == NULL || g_ascii_strcasecmp(digest, sections->digest) == 0
-           || q_set_error(error, Q_ERROR_CONFLICT, "%s", DIGEST_TEXT);
 }
 
 static bool

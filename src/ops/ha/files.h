@@ -16,16 +16,11 @@ typedef struct {
     const char *path;
     QSectionConfig *config; /* empty if the file is not there */
     uint64_t version;
-    char *digest; /* SHA-1 hex of the text */
 } HaSections;
 
 void ha_sections_free(HaSections *sections);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSections, ha_sections_free)
 HaSections *ha_sections_read(CfsClient *cfs, const char *path, GError **error);
-
-/** ha_sections_check_digest: @digest (nullable). Errors: Q_ERROR_CONFLICT "detected modified …" */
-[[nodiscard]] bool ha_sections_check_digest(const HaSections *sections, const char *digest,
-                                            GError **error);
 
 /** ha_sections_commit: writes @sections on condition of the version read. */
 bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error) Q_MUST_CHECK;

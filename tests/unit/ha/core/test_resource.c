@@ -116,27 +116,6 @@ test_option_outside_snapshots(void)
     ha_config_free(leaves);
 }
 
-static void
-test_section(void)
-{
-    g_autoptr(QSectionConfig) file = file_of("\tcolour red\n");
-    QSection *section = q_section_config_find(file, "100");
-    g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
-
-    g_hash_table_insert(values, (char *)"max_restart", (char *)"2");
-    g_hash_table_insert(values, (char *)"failback", (char *)"0");
-    g_hash_table_insert(values, (char *)"max-loss", (char *)"90");
-    q_schema_section_set(ha_resource_options, section, values);
-    g_autofree char *text = q_section_config_text(file);
-    g_assert_true(g_str_has_prefix(
-        text, "vm: 100\n\tcolour red\n\tfailback 0\n\tmax_restart 2\n\tmax-loss 90\n"));
-
-    g_autoptr(JsonObject) object = q_schema_section_json(ha_resource_options, section);
-    g_autofree char *json = q_json_object_text(object, Q_JSON_COMPACT);
-    g_assert_cmpstr(json, ==,
-                    "{\"colour\":\"red\",\"failback\":0,\"max-loss\":\"90\",\"max_restart\":2}");
-}
-
 int
 main(int argc, char **argv)
 {
@@ -144,6 +123,5 @@ main(int argc, char **argv)
     g_test_add_func("/ha/resource/rows", test_rows);
     g_test_add_func("/ha/resource/values", test_values);
     g_test_add_func("/ha/resource/option-outside-snapshots", test_option_outside_snapshots);
-    g_test_add_func("/ha/resource/section", test_section);
     return g_test_run();
 }
