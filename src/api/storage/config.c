@@ -23,70 +23,30 @@
 #define STORAGE_CFG "storage.cfg"
 #define TRIES 100 /* each node also records the medium of the storage that was added before */
 
-/* ------------------------------------------------------------------ keys as parameters */
-
-static bool
-describe(size_t n, ApiParam *param)
-{
-    static const ApiKind kinds[] = {
-        [STORAGE_STRING] = API_STRING, [STORAGE_BOOL] = API_BOOLEAN, [STORAGE_INT] = API_INTEGER
-    };
-
-    for (size_t i = 0; i <= n; i++) {
-        if (storage_keys[i].name == NULL) {
-            return false;
-        }
-    }
-    const StorageKey *key = &storage_keys[n];
-    *param = (ApiParam){
-        .field = key->name,
-        .doc = key->doc,
-        .kind = kinds[key->type],
-        .optional = true,
-        .def = key->standard,
-        .max_length = q_is_word_of("domain password server-secret", key->name) ? 256 : 0,
-        .words = key->words,
-        .pattern = key->pattern,
-        .secret = key->secret,
-        .since = key->since,
-        .has_min = key->type == STORAGE_INT,
-        .has_max = key->type == STORAGE_INT,
-        .min = key->min,
-        .max = key->max,
-    };
-    return true;
-}
-
-static const ApiSplice storage_splice = { .describe = describe };
+static const ApiSplice storage_splice = { .keys = storage_keys };
 
 /* ------------------------------------------------------------------ reading */
 
 static JsonObject *
-section_json(const QSection *section, const char *digest)
+storage_json(const ApiSection *s)
 {
-    JsonObject *object = json_object_new();
-    g_autoptr(GPtrArray) keys = q_section_keys(section);
+    g_autofree char *path = g_strdup_printf("/storage/%s", q_section_id(s->section));
 
-    for (guint i = 0; i < keys->len; i++) {
-        const StorageKey *key = storage_key_find(keys->pdata[i]);
-        const char *value = q_section_get(section, keys->pdata[i], "");
-
-        if (key != NULL && key->type != STORAGE_STRING) {
-            json_object_set_int_member(object, keys->pdata[i],
-                                       key->type == STORAGE_BOOL
-                                           ? q_section_get_bool(section, keys->pdata[i], false)
-                                           : q_section_get_int(section, keys->pdata[i], 0));
-        } else {
-            json_object_set_string_member(object, keys->pdata[i], value);
-        }
+    if (s->place != 0 && !api_may(s->call, path, "Datastore.Audit")
+        && !api_may(s->call, path, "Datastore.AllocateSpace")) {
+        return NULL;
     }
-    g_auto(GStrv) content = storage_section_content(section);
+    JsonObject *row = api_section_json(s);
+    g_auto(GStrv) content = storage_section_content(s->section);
     g_autofree char *contents = g_strjoinv(",", content);
-    json_object_set_string_member(object, "content", contents);
-    json_object_set_string_member(object, "storage", q_section_id(section));
-    json_object_set_string_member(object, "type", q_section_type(section));
-    json_object_set_string_member(object, "digest", digest);
-    return object;
+    json_object_set_string_member(row, "content", contents);
+    return row;
+}
+
+static int
+compare_ids(gconstpointer a, gconstpointer b)
+{
+    return strcmp(q_section_id(*(QSection *const *)a), q_section_id(*(QSection *const *)b));
 }
 
 typedef struct {
@@ -132,42 +92,6 @@ static const ApiColumn index_columns[] = {
     { 0 },
 };
 
-static JsonNode *
-index_run(ApiCall *call, const void *data, GError **error)
-{
-    const IndexArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_auto(StorageFile) file = { 0 };
-
-    if (cfs == NULL || !read_file(cfs, &file, error)) {
-        return NULL;
-    }
-    g_autoptr(GPtrArray) ids = storage_config_ids(file.config);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_config_find(file.config, ids->pdata[i], NULL);
-        g_autofree char *path = g_strdup_printf("/storage/%s", (char *)ids->pdata[i]);
-
-        if ((args->type == NULL || strcmp(q_section_type(section), args->type) == 0)
-            && (api_may(call, path, "Datastore.Audit")
-                || api_may(call, path, "Datastore.AllocateSpace"))) {
-            json_array_add_object_element(rows, section_json(section, file.digest));
-        }
-    }
-    return q_json_node_array(rows);
-}
-
-const ApiMethod api_storage_index = {
-    .verb = API_GET,
-    .path = "/storage",
-    .doc = "Storages of the cluster.",
-    .params = index_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
-    .access = "all+",
-    .run = index_run,
-};
-
 /* ------------------------------------------------------------------ one */
 
 typedef struct {
@@ -183,34 +107,10 @@ typedef struct {
 
 static const ApiParam one_params[] = { PARAM_STORAGE, { 0 } };
 
-static JsonNode *
-read_run(ApiCall *call, const void *data, GError **error)
-{
-    const ConfigArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_auto(StorageFile) file = { 0 };
-
-    if (cfs == NULL || !read_file(cfs, &file, error)) {
-        return NULL;
-    }
-    const QSection *section = storage_config_find(file.config, args->storage, error);
-    return section != NULL ? q_json_node_object(section_json(section, file.digest)) : NULL;
-}
-
-const ApiMethod api_storage_read = {
-    .verb = API_GET,
-    .path = "/storage/{storage}",
-    .doc = "Definition of a storage.",
-    .params = one_params,
-    .returns = API_OBJECT,
-    .access = "perm(/storage/{storage}, Datastore.Allocate)",
-    .run = read_run,
-};
-
 /* ------------------------------------------------------------------ changing */
 
 typedef struct {
-    bool (*change)(StorageConfig *config, const ConfigArgs *args, char **blame, GError **error);
+    bool (*change)(StorageConfig *config, const ConfigArgs *args, GError **error);
     /* more: what else changes with it, in the same update */
     void (*more)(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args);
     bool keeps_media;
@@ -256,7 +156,6 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
 {
     for (int try = 1;; try++) {
         g_auto(StorageFile) file = { 0 };
-        g_autofree char *blame = NULL;
         g_autoptr(GError) failed = NULL;
 
         if (!read_file(cfs, &file, error)) {
@@ -266,11 +165,8 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
             return false;
         }
         g_autofree char *before = storage_config_text(file.config);
-        if (!change->change(file.config, args, &blame, &failed)) {
-            if (blame != NULL) {
-                return api_blame(error, blame, "%s", failed->message);
-            }
-            return q_propagate_error(error, &failed);
+        if (!change->change(file.config, args, error)) {
+            return false;
         }
         bool loses_trust = false;
         if (!api_storage_limit_trust(call, before, file.config, args->storage, &loses_trust,
@@ -331,19 +227,19 @@ change_answer(const ConfigArgs *args, CfsClient *cfs, GError **error)
 }
 
 static bool
-add_storage(StorageConfig *config, const ConfigArgs *args, char **blame, GError **error)
+add_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
 {
-    return storage_config_add(config, args->type, args->storage, args->keys, blame, error);
+    return storage_config_add(config, args->type, args->storage, args->keys, error);
 }
 
 static bool
-set_storage(StorageConfig *config, const ConfigArgs *args, char **blame, GError **error)
+set_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
 {
-    return storage_config_set(config, args->storage, args->keys, args->delete, blame, error);
+    return storage_config_set(config, args->storage, args->keys, args->delete, error);
 }
 
 static bool
-remove_storage(StorageConfig *config, const ConfigArgs *args, char **blame, GError **error)
+remove_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
 {
     return storage_config_remove(config, args->storage, error);
 }
@@ -466,19 +362,6 @@ static const ApiColumn change_columns[] = {
     { 0 },
 };
 
-const ApiMethod api_storage_create = {
-    .verb = API_POST,
-    .path = "/storage",
-    .doc = "Define a storage.",
-    .params = create_params,
-    .returns = API_OBJECT,
-    .columns = change_columns,
-    .access = "perm(/storage, Datastore.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = create_run,
-};
-
 typedef struct {
     const QSection *storage;
     char **nodes; /* that keep it */
@@ -538,19 +421,6 @@ update_run(ApiCall *call, const void *data, GError **error)
     }
     return change_file(call, cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;
 }
-
-const ApiMethod api_storage_update = {
-    .verb = API_PUT,
-    .path = "/storage/{storage}",
-    .doc = "Change the definition of a storage.",
-    .params = update_params,
-    .returns = API_OBJECT,
-    .columns = change_columns,
-    .access = "perm(/storage, Datastore.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = update_run,
-};
 
 static bool
 names_storage(const GuestFile *file, const char *storage)
@@ -615,14 +485,27 @@ delete_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_null();
 }
 
-const ApiMethod api_storage_delete = {
-    .verb = API_DELETE,
-    .path = "/storage/{storage}",
-    .doc = "Remove the definition of a storage. Its data stays.",
-    .params = delete_params,
-    .returns = API_NULL,
-    .access = "perm(/storage, Datastore.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = delete_run,
+/* A new storage is tried after its commit, so a change is not run again: change_file() retries. */
+#define CHANGES                                                                                    \
+    .access = "perm(/storage, Datastore.Allocate)", .as_root = true, .needs_quorum = true
+
+const ApiSectionFile api_storages = {
+    API_SECTION_LIST("/storage", .params = index_params, .columns = index_columns, .access = "all+",
+                     .doc = "Storages of the cluster."),
+    API_SECTION_READ("/storage/{storage}", .params = one_params,
+                     .access = "perm(/storage/{storage}, Datastore.Allocate)",
+                     .doc = "Definition of a storage."),
+    .create = { API_POST, "/storage", .params = create_params, .returns = API_OBJECT,
+                .columns = change_columns, CHANGES, .doc = "Define a storage.", .run = create_run },
+    .update = { API_PUT, "/storage/{storage}", .params = update_params, .returns = API_OBJECT,
+                .columns = change_columns, CHANGES, .doc = "Change the definition of a storage.",
+                .run = update_run },
+    .remove = { API_DELETE, "/storage/{storage}", .params = delete_params, CHANGES,
+                .doc = "Remove the definition of a storage. Its data stays.", .run = delete_run },
+    .path = STORAGE_CFG,
+    .id = "storage",
+    .missing = "storage '%s' does not exist",
+    .parse = storage_config_parse_valid,
+    .to_json = storage_json,
+    .compare = compare_ids,
 };

@@ -806,9 +806,7 @@ const ApiMethod api_storage_path = {
 
 /* clang-format off */
 const ApiMethod *const api_storage_methods[] = {
-    &api_storage_index,         &api_storage_create,
-    &api_storage_read,          &api_storage_update,
-    &api_storage_delete,        &api_storage_status,
+    API_SECTION_METHODS(api_storages), &api_storage_status,
     &api_storage_one,           &api_storage_durability,
     &api_storage_content,       &api_storage_alloc,
     &api_storage_volume,        &api_storage_free,

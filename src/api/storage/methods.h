@@ -1,12 +1,8 @@
 #pragma once
-#include "api/method.h"
+#include "api/section_file.h"
 
 /* Storages: /storage, /nodes/{node}/storage/…, and what only `pvesm` has. */
-extern const ApiMethod api_storage_index;
-extern const ApiMethod api_storage_create;
-extern const ApiMethod api_storage_read;
-extern const ApiMethod api_storage_update;
-extern const ApiMethod api_storage_delete;
+extern const ApiSectionFile api_storages;
 extern const ApiMethod api_storage_status;  /* of every storage, on a node */
 extern const ApiMethod api_storage_one;     /* of one */
 extern const ApiMethod api_storage_content; /* volumes */

@@ -19,7 +19,7 @@ api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config
     g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
     g_hash_table_insert(values, (char *)"trusted", (char *)"0");
     *loses_trust = storage_is_trusted(section);
-    return storage_config_set(config, id, values, NULL, NULL, error);
+    return storage_config_set(config, id, values, NULL, error);
 }
 
 bool

@@ -52,7 +52,7 @@ settle_content(StorageConfig *config, const QSection *section)
 static char *
 valid_value(StorageConfig *config, const QSection *section, const char *name)
 {
-    const StorageKey *key = storage_key_find(name);
+    const QKey *key = storage_key_find(name);
     const char *id = q_section_id(section), *type = q_section_type(section);
     char *value = NULL;
     g_autoptr(GError) error = NULL;
@@ -112,7 +112,7 @@ add_storage(StorageConfig *config, const QSection *section)
         g_hash_table_insert(values, (char *)"path", g_strdup_printf("/mnt/pve/%s", id));
         g_ptr_array_add(keys, (char *)"path");
     }
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+    for (const QKey *key = storage_keys; key->name != NULL; key++) {
         if (storage_key_is_fixed(key, type) && g_hash_table_lookup(values, key->name) == NULL) {
             warn(config, "storage '%s' does not count: '%s' is missing", id, key->name);
             return;
@@ -178,6 +178,14 @@ storage_config_parse(const char *text)
     return config;
 }
 
+QSectionConfig *
+storage_config_parse_valid(const char *text)
+{
+    g_autoptr(StorageConfig) config = storage_config_parse(text);
+
+    return g_steal_pointer(&config->storages);
+}
+
 void
 storage_config_free(StorageConfig *config)
 {
@@ -232,15 +240,6 @@ storage_config_find(const StorageConfig *config, const char *id, GError **error)
 
 /* ------------------------------------------------------------------ changing */
 
-static bool
-blame_key(char **blame, const char *key)
-{
-    if (blame != NULL) {
-        *blame = g_strdup(key);
-    }
-    return false;
-}
-
 /* What would be accepted and have no effect, or a wrong one. Files that have it keep it. */
 static const struct {
     const char *key, *value, *instead; /* @value NULL: any */
@@ -253,7 +252,7 @@ static const struct {
 };
 
 static bool
-check_supported(const StorageKey *key, const char *value, GError **error)
+check_supported(const QKey *key, const char *value, GError **error)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(missing); i++) {
         if (strcmp(missing[i].key, key->name) == 0
@@ -270,7 +269,7 @@ arrange(QSection *section)
 {
     g_autoptr(GString) required = g_string_new(NULL);
 
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+    for (const QKey *key = storage_keys; key->name != NULL; key++) {
         if (storage_key_is_fixed(key, q_section_type(section))) {
             g_string_append_printf(required, "%s%s", required->len > 0 ? " " : "", key->name);
         }
@@ -279,7 +278,7 @@ arrange(QSection *section)
 }
 
 static bool
-set_value(QSection *section, const StorageKey *key, const char *given, bool is_new, GError **error)
+set_value(QSection *section, const QKey *key, const char *given, bool is_new, GError **error)
 {
     const char *type = q_section_type(section);
     g_autofree char *value = storage_key_check(key, type, given, error);
@@ -298,30 +297,30 @@ set_value(QSection *section, const StorageKey *key, const char *given, bool is_n
 }
 
 static bool
-set_values(QSection *section, GHashTable *values, bool is_new, char **blame, GError **error)
+set_values(QSection *section, GHashTable *values, bool is_new, GError **error)
 {
     const char *type = q_section_type(section);
     g_autoptr(GPtrArray) names = q_sorted_keys(values);
+    g_autoptr(GError) cause = NULL;
 
     /* A wrong required key is the first thing to be told. */
     for (int required = 1; required >= 0; required--) {
         for (guint i = 0; i < names->len; i++) {
-            const StorageKey *key = storage_key_find(names->pdata[i]);
+            const QKey *key = storage_key_find(names->pdata[i]);
 
             if (key == NULL || !storage_key_is_of(key, type)) {
-                q_set_error(error, Q_ERROR_INVALID, "storage type '%s' has no key '%s'", type,
-                            (char *)names->pdata[i]);
-                return blame_key(blame, names->pdata[i]);
+                return q_error_blame(error, names->pdata[i], "storage type '%s' has no key '%s'",
+                                     type, (char *)names->pdata[i]);
             }
             if (storage_key_is_fixed(key, type) == (required == 1)
                 && !set_value(section, key, g_hash_table_lookup(values, key->name), is_new,
-                              error)) {
-                return blame_key(blame, key->name);
+                              &cause)) {
+                return q_error_blame(error, key->name, "%s", cause->message);
             }
         }
     }
-    if (!storage_section_check_folders(section, error)) {
-        return blame_key(blame, "content-dirs");
+    if (!storage_section_check_folders(section, &cause)) {
+        return q_error_blame(error, "content-dirs", "%s", cause->message);
     }
     arrange(section);
     return true;
@@ -329,33 +328,31 @@ set_values(QSection *section, GHashTable *values, bool is_new, char **blame, GEr
 
 bool
 storage_config_add(StorageConfig *config, const char *type, const char *id, GHashTable *values,
-                   char **blame, GError **error)
+                   GError **error)
 {
     if (storage_type_find(type) == NULL) {
         g_autofree char *names = storage_type_names();
-        q_set_error(error, Q_ERROR_INVALID, "unknown storage type '%s'; expected one of %s", type,
-                    names);
-        return blame_key(blame, "type");
+        return q_error_blame(error, "type", "unknown storage type '%s'; expected one of %s", type,
+                             names);
     }
     if (!storage_id_is_valid(id)) {
-        q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is not a storage id: a letter, then letters, digits, - _ . and a letter "
-                    "or digit at the end",
-                    id);
-        return blame_key(blame, "storage");
+        return q_error_blame(
+            error, "storage",
+            "'%s' is not a storage id: a letter, then letters, digits, - _ . and a letter "
+            "or digit at the end",
+            id);
     }
     if (storage_config_find(config, id, NULL) != NULL
         || q_section_config_find(config->file, id) != NULL) { /* there, though it does not count */
         return q_set_error(error, Q_ERROR_EXISTS, "storage ID '%s' already defined", id);
     }
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+    for (const QKey *key = storage_keys; key->name != NULL; key++) {
         bool can_default = storage_type_find(type)->client == STORAGE_CLIENT_MOUNT
                            && strcmp(key->name, "path") == 0;
 
         if (storage_key_is_fixed(key, type) && !can_default
             && !g_hash_table_contains(values, key->name)) {
-            q_set_error(error, Q_ERROR_INVALID, "property is missing and it is not optional");
-            return blame_key(blame, key->name);
+            return q_error_blame(error, key->name, "property is missing and it is not optional");
         }
     }
     QSection *section = q_section_config_add(config->file, type, id, error);
@@ -367,7 +364,7 @@ storage_config_add(StorageConfig *config, const char *type, const char *id, GHas
         g_autofree char *path = g_strdup_printf("/mnt/pve/%s", id);
         q_section_set(section, "path", path);
     }
-    if (!set_values(section, values, true, blame, error)) {
+    if (!set_values(section, values, true, error)) {
         q_section_config_remove(config->file, id);
         return false;
     }
@@ -376,25 +373,22 @@ storage_config_add(StorageConfig *config, const char *type, const char *id, GHas
 }
 
 static bool
-remove_keys(QSection *section, GHashTable *values, char **removed, char **blame, GError **error)
+remove_keys(QSection *section, GHashTable *values, char **removed, GError **error)
 {
     for (int i = 0; removed != NULL && removed[i] != NULL; i++) {
-        const StorageKey *key = storage_key_find(removed[i]);
+        const QKey *key = storage_key_find(removed[i]);
 
         if (g_hash_table_contains(values, removed[i])) {
-            q_set_error(error, Q_ERROR_INVALID, "cannot set and delete '%s' at the same time",
-                        removed[i]);
-            return blame_key(blame, "delete");
+            return q_error_blame(error, "delete", "cannot set and delete '%s' at the same time",
+                                 removed[i]);
         }
         if (q_section_get(section, removed[i], NULL) == NULL
             && (key == NULL || !storage_key_is_of(key, q_section_type(section)))) {
-            q_set_error(error, Q_ERROR_INVALID, "no such option '%s'", removed[i]);
-            return blame_key(blame, "delete");
+            return q_error_blame(error, "delete", "no such option '%s'", removed[i]);
         }
         if (key != NULL && storage_key_is_fixed(key, q_section_type(section))) {
-            q_set_error(error, Q_ERROR_INVALID, "unable to delete required option '%s'",
-                        removed[i]);
-            return blame_key(blame, "delete");
+            return q_error_blame(error, "delete", "unable to delete required option '%s'",
+                                 removed[i]);
         }
         q_section_set(section, removed[i], NULL);
     }
@@ -403,7 +397,7 @@ remove_keys(QSection *section, GHashTable *values, char **removed, char **blame,
 
 bool
 storage_config_set(StorageConfig *config, const char *id, GHashTable *values, char **removed,
-                   char **blame, GError **error)
+                   GError **error)
 {
     QSection *section = q_section_config_find(config->file, id);
 
@@ -418,7 +412,7 @@ storage_config_set(StorageConfig *config, const char *id, GHashTable *values, ch
                                 (char *)q_section_get(builtin, keys->pdata[i], NULL));
         }
         section = q_section_config_add(config->file, "dir", "local", error);
-        if (section == NULL || !set_values(section, own, true, blame, error)) {
+        if (section == NULL || !set_values(section, own, true, error)) {
             return false;
         }
     }
@@ -430,8 +424,8 @@ storage_config_set(StorageConfig *config, const char *id, GHashTable *values, ch
                            "storage '%s': the type '%s' is not known here", id,
                            q_section_type(section));
     }
-    if (!remove_keys(section, values, removed, blame, error)
-        || !set_values(section, values, false, blame, error)) {
+    if (!remove_keys(section, values, removed, error)
+        || !set_values(section, values, false, error)) {
         return false;
     }
     read_storages(config);

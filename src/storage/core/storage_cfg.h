@@ -15,6 +15,9 @@ char *storage_config_text(const StorageConfig *config);
 char *storage_config_checked_text(const StorageConfig *config, GError **error); /* for a commit */
 GPtrArray *storage_config_warnings(const StorageConfig *config); /* char *, borrowed */
 
+/** storage_config_parse_valid: (transfer full): only the storages and keys of @text that count */
+QSectionConfig *storage_config_parse_valid(const char *text);
+
 /** storage_config_ids: (transfer container): const char *, sorted; `local` is always there */
 GPtrArray *storage_config_ids(const StorageConfig *config);
 
@@ -23,15 +26,14 @@ const QSection *storage_config_find(const StorageConfig *config, const char *id,
 
 /**
  * storage_config_add: @values key -> value. Errors: Q_ERROR_EXISTS "storage ID 'X' already
- * defined", Q_ERROR_INVALID for a bad id, type, missing or bad key; *@blame (out) (optional)
- * (transfer full) is the key to blame.
+ * defined", or blames a bad ID, type or key.
  */
 bool storage_config_add(StorageConfig *config, const char *type, const char *id, GHashTable *values,
-                        char **blame, GError **error);
+                        GError **error);
 
 /** storage_config_set: @removed NULL-terminated keys, or NULL. Fixed keys cannot be changed. */
 bool storage_config_set(StorageConfig *config, const char *id, GHashTable *values, char **removed,
-                        char **blame, GError **error);
+                        GError **error);
 bool storage_config_remove(StorageConfig *config, const char *id, GError **error);
 
 /* One storage, with defaults. */

@@ -32,7 +32,7 @@ known_keys(const QSection *written)
 static bool
 has_valid_value(const QSectionLine *line, const char *type)
 {
-    const StorageKey *key = line->key != nullptr ? storage_key_find(line->key) : nullptr;
+    const QKey *key = line->key != nullptr ? storage_key_find(line->key) : nullptr;
 
     /* An unknown kind of content only leaves out that kind. */
     if (key == nullptr || key->secret || !storage_key_is_of(key, type)

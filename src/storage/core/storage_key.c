@@ -13,93 +13,103 @@
     "[a-zA-Z0-9]([a-zA-Z0-9\\-]*[a-zA-Z0-9])?([,; "                                                \
     "]+[a-zA-Z0-9]([a-zA-Z0-9\\-]*[a-zA-Z0-9])?)*[,; ]*"
 
+/* NODE_LIST, without the backtracking frame that the regular expression keeps for each name. */
+static bool
+is_node_list(const char *text)
+{
+    do {
+        size_t length = strspn(text, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-");
+
+        if (length == 0 || text[0] == '-' || text[length - 1] == '-') {
+            return false;
+        }
+        text += length + strspn(text + length, ",; ");
+    } while (*text != '\0');
+    return true;
+}
+
 /* clang-format off */
-const StorageKey storage_keys[] = {
-    { "append-only",               STORAGE_BOOL,   .standard = "0", .doc = "The cluster never changes or deletes a backup; retention runs on the server." },
-    { "authsupported",             STORAGE_STRING, .doc = "Deprecated; Ceph ignores it." },
-    { "base",                      STORAGE_STRING, .doc = "iSCSI volume of the volume group. A group that does not exist is created on it." },
-    { "blocksize",                 STORAGE_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
-    { "bucket-lookup",             STORAGE_STRING, .words = "path dns", .standard = "path", .since = 6, .doc = "How requests name the S3 bucket: HOST/BUCKET (path), or the virtual host BUCKET.HOST (dns)." },
-    { "bwlimit",                   STORAGE_STRING, .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
-    { "comment",                   STORAGE_STRING, .common = true, .doc = "Free-form description." },
-    { "comstar_hg",                STORAGE_STRING, .doc = "Host group of COMSTAR." },
-    { "comstar_tg",                STORAGE_STRING, .doc = "Target group of COMSTAR." },
-    { "content",                   STORAGE_STRING, .common = true, .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "Allowed content types: images, iso, vztmpl, rootdir, snippets, import, backup." },
-    { "content-dirs",              STORAGE_STRING, .doc = "Directory of each content type." },
-    { "create-base-path",          STORAGE_BOOL,   .standard = "1", .doc = "Create the directory if it is missing." },
-    { "create-subdirs",            STORAGE_BOOL,   .standard = "1", .doc = "Create the directories of the content types." },
-    { "data-pool",                 STORAGE_STRING, .doc = "Pool for data." },
-    { "datastore",                 STORAGE_STRING, .doc = "Datastore." },
-    { "disable",                   STORAGE_BOOL,   .common = true, .doc = "Disable the storage." },
-    { "domain",                    STORAGE_STRING, .doc = "Domain." },
-    { "encryption-key",            STORAGE_STRING, .doc = "Key that backups are encrypted with." },
-    { "export",                    STORAGE_STRING, .pattern = "/[^ ;()]*", .doc = "Exported directory: /srv/vms." },
-    { "fingerprint",               STORAGE_STRING, .doc = "Fingerprint of the server's certificate." },
-    { "format",                    STORAGE_STRING, .words = "raw qcow2 vmdk subvol", .doc = "Default format of images." },
-    { "fs-name",                   STORAGE_STRING, .doc = "File system." },
-    { "fuse",                      STORAGE_BOOL,   .doc = "Mount by FUSE." },
-    { "is_mountpoint",             STORAGE_STRING, .pattern = "yes|no|1|0|on|off|true|false|/.*", .standard = "no", .doc = "A file system must be mounted at the path, or at another one: yes, /srv." },
-    { "iscsiprovider",             STORAGE_STRING, .words = "comstar istgt iet LIO", .doc = "iSCSI provider." },
-    { "keyring",                   STORAGE_STRING, .secret = true, .doc = "Keyring of the user, for a cluster given by its monitors." },
-    { "krbd",                      STORAGE_BOOL,   .standard = "0", .doc = "Access images through the kernel's RBD driver." },
-    { "lio_tpg",                   STORAGE_STRING, .doc = "Portal group of LIO." },
-    { "master-pubkey",             STORAGE_STRING, .doc = "Public key that the encryption key is kept with." },
-    { "max-protected-backups",     STORAGE_INT,    .min = -1, .max = 1e9, .doc = "Maximum number of protected backups per VM; -1: no limit." },
-    { "mkdir",                     STORAGE_BOOL,   .standard = "1", .doc = "Deprecated: sets both create options." },
-    { "monhost",                   STORAGE_STRING, .doc = "Monitors." },
-    { "mountpoint",                STORAGE_STRING, .pattern = PATHS, .doc = "Mount point: /tank." },
-    { "namespace",                 STORAGE_STRING, .doc = "Namespace." },
-    { "nocow",                     STORAGE_BOOL,   .standard = "0", .doc = "No copy on write." },
-    { "nodes",                     STORAGE_STRING, .common = true, .pattern = NODE_LIST, .doc = "Nodes that have this storage: node1,node2. All by default." },
-    { "nowritecache",              STORAGE_BOOL,   .doc = "No write cache on the target." },
-    { "options",                   STORAGE_STRING, .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
-    { "password",                  STORAGE_STRING, .secret = true, .doc = "Password of the user; for iSCSI, the CHAP secret; for restic, the password that encrypts the backups." },
-    { "password-saved",            STORAGE_BOOL,   .standard = "0", .doc = "Confirms that the password is stored outside the cluster." },
-    { "path",                      STORAGE_STRING, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
-    { "pool",                      STORAGE_STRING, .doc = "Pool." },
-    { "port",                      STORAGE_INT,    .min = 1, .max = 65535, .doc = "Port." },
-    { "portal",                    STORAGE_STRING, .doc = "iSCSI portal." },
-    { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images. Unless this is set, qcow2 images above 8 GiB get none, because it slows down their snapshots." },
-    { "prune-backups",             STORAGE_STRING, .doc = "Backup retention." },
-    { "read-only",                 STORAGE_BOOL,   .standard = "0", .doc = "The cluster only lists, verifies and restores backups." },
-    { "region",                    STORAGE_STRING, .pattern = "[A-Za-z0-9_-]{1,64}", .standard = "us-east-1", .doc = "Region of the S3 bucket: eu-west-1." },
-    { "repository",                STORAGE_STRING, .doc = "Where the restic repositories are: /PATH, rest:https://HOST/PATH or s3:https://HOST/BUCKET/PATH." },
-    { "saferemove",                STORAGE_BOOL,   .doc = "Zero removed volumes." },
-    { "saferemove-stepsize",       STORAGE_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
-    { "saferemove_throughput",     STORAGE_STRING, .doc = "Throughput of zeroing." },
-    { "server",                    STORAGE_STRING, .pattern = SERVER, .doc = "Server: its address or name." },
-    { "server-secret",             STORAGE_STRING, .secret = true, .doc = "Password of the user on the REST server, or the secret key for S3." },
-    { "share",                     STORAGE_STRING, .doc = "Share." },
-    { "shared",                    STORAGE_BOOL,   .doc = "The storage has the same content on all nodes." },
-    { "skip-cert-verification",    STORAGE_BOOL,   .standard = "0", .doc = "Do not check the certificate." },
-    { "smbversion",                STORAGE_STRING, .words = "default 2.0 2.1 3 3.0 3.11", .standard = "default", .doc = "SMB version." },
-    { "snapshot-as-volume-chain",  STORAGE_BOOL,   .standard = "0", .doc = "Snapshots as chains of volumes." },
-    { "sparse",                    STORAGE_BOOL,   .doc = "Sparse volumes." },
-    { "subdir",                    STORAGE_STRING, .doc = "Directory in the share." },
-    { "tagged_only",               STORAGE_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
-    { "target",                    STORAGE_STRING, .doc = "iSCSI target." },
-    { "thinpool",                  STORAGE_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
-    { "trusted",                   STORAGE_BOOL,   .doc = "Follow links that lead outside the storage, and run its hook scripts unchecked. Only root can turn it on. Default: 0 on a share, or if another user defines the storage; else 1." },
-    { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name; for S3, the access key." },
-    { "vgname",                    STORAGE_STRING, .pattern = NAME, .doc = "Volume group: its name." },
-    { "zfs-base-path",             STORAGE_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },
+const QKey storage_keys[] = {
+    { "append-only",               Q_KEY_BOOL,   .standard = "0", .doc = "The cluster never changes or deletes a backup; retention runs on the server." },
+    { "authsupported",             Q_KEY_STRING, .doc = "Deprecated; Ceph ignores it." },
+    { "base",                      Q_KEY_STRING, .doc = "iSCSI volume of the volume group. A group that does not exist is created on it." },
+    { "blocksize",                 Q_KEY_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
+    { "bucket-lookup",             Q_KEY_STRING, .words = "path dns", .standard = "path", .since = 6, .doc = "How requests name the S3 bucket: HOST/BUCKET (path), or the virtual host BUCKET.HOST (dns)." },
+    { "bwlimit",                   Q_KEY_STRING, .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
+    { "comment",                   Q_KEY_STRING, .doc = "Free-form description." },
+    { "comstar_hg",                Q_KEY_STRING, .doc = "Host group of COMSTAR." },
+    { "comstar_tg",                Q_KEY_STRING, .doc = "Target group of COMSTAR." },
+    { "content",                   Q_KEY_STRING, .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "Allowed content types: images, iso, vztmpl, rootdir, snippets, import, backup." },
+    { "content-dirs",              Q_KEY_STRING, .doc = "Directory of each content type." },
+    { "create-base-path",          Q_KEY_BOOL,   .standard = "1", .doc = "Create the directory if it is missing." },
+    { "create-subdirs",            Q_KEY_BOOL,   .standard = "1", .doc = "Create the directories of the content types." },
+    { "data-pool",                 Q_KEY_STRING, .doc = "Pool for data." },
+    { "datastore",                 Q_KEY_STRING, .doc = "Datastore." },
+    { "disable",                   Q_KEY_BOOL,   .doc = "Disable the storage." },
+    { "domain",                    Q_KEY_STRING, .max_length = 256, .doc = "Domain." },
+    { "encryption-key",            Q_KEY_STRING, .doc = "Key that backups are encrypted with." },
+    { "export",                    Q_KEY_STRING, .pattern = "/[^ ;()]*", .doc = "Exported directory: /srv/vms." },
+    { "fingerprint",               Q_KEY_STRING, .doc = "Fingerprint of the server's certificate." },
+    { "format",                    Q_KEY_STRING, .words = "raw qcow2 vmdk subvol", .doc = "Default format of images." },
+    { "fs-name",                   Q_KEY_STRING, .doc = "File system." },
+    { "fuse",                      Q_KEY_BOOL,   .doc = "Mount by FUSE." },
+    { "is_mountpoint",             Q_KEY_STRING, .pattern = "yes|no|1|0|on|off|true|false|/.*", .standard = "no", .doc = "A file system must be mounted at the path, or at another one: yes, /srv." },
+    { "iscsiprovider",             Q_KEY_STRING, .words = "comstar istgt iet LIO", .doc = "iSCSI provider." },
+    { "keyring",                   Q_KEY_STRING, .secret = true, .doc = "Keyring of the user, for a cluster given by its monitors." },
+    { "krbd",                      Q_KEY_BOOL,   .standard = "0", .doc = "Access images through the kernel's RBD driver." },
+    { "lio_tpg",                   Q_KEY_STRING, .doc = "Portal group of LIO." },
+    { "master-pubkey",             Q_KEY_STRING, .doc = "Public key that the encryption key is kept with." },
+    { "max-protected-backups",     Q_KEY_INT,    Q_MIN(-1), .max = 1e9, .doc = "Maximum number of protected backups per VM; -1: no limit." },
+    { "mkdir",                     Q_KEY_BOOL,   .standard = "1", .doc = "Deprecated: sets both create options." },
+    { "monhost",                   Q_KEY_STRING, .doc = "Monitors." },
+    { "mountpoint",                Q_KEY_STRING, .pattern = PATHS, .doc = "Mount point: /tank." },
+    { "namespace",                 Q_KEY_STRING, .doc = "Namespace." },
+    { "nocow",                     Q_KEY_BOOL,   .standard = "0", .doc = "No copy on write." },
+    { "nodes",                     Q_KEY_STRING, .pattern = NODE_LIST, .is_valid = is_node_list, .expected = "a list of nodes", .doc = "Nodes that have this storage: node1,node2. All by default." },
+    { "nowritecache",              Q_KEY_BOOL,   .doc = "No write cache on the target." },
+    { "options",                   Q_KEY_STRING, .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
+    { "password",                  Q_KEY_STRING, .max_length = 256, .secret = true, .doc = "Password of the user; for iSCSI, the CHAP secret; for restic, the password that encrypts the backups." },
+    { "password-saved",            Q_KEY_BOOL,   .standard = "0", .doc = "Confirms that the password is stored outside the cluster." },
+    { "path",                      Q_KEY_STRING, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
+    { "pool",                      Q_KEY_STRING, .doc = "Pool." },
+    { "port",                      Q_KEY_INT,    Q_MIN(1), .max = 65535, .doc = "Port." },
+    { "portal",                    Q_KEY_STRING, .doc = "iSCSI portal." },
+    { "preallocation",             Q_KEY_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images. Unless this is set, qcow2 images above 8 GiB get none, because it slows down their snapshots." },
+    { "prune-backups",             Q_KEY_STRING, .doc = "Backup retention." },
+    { "read-only",                 Q_KEY_BOOL,   .standard = "0", .doc = "The cluster only lists, verifies and restores backups." },
+    { "region",                    Q_KEY_STRING, .pattern = "[A-Za-z0-9_-]{1,64}", .standard = "us-east-1", .doc = "Region of the S3 bucket: eu-west-1." },
+    { "repository",                Q_KEY_STRING, .doc = "Where the restic repositories are: /PATH, rest:https://HOST/PATH or s3:https://HOST/BUCKET/PATH." },
+    { "saferemove",                Q_KEY_BOOL,   .doc = "Zero removed volumes." },
+    { "saferemove-stepsize",       Q_KEY_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
+    { "saferemove_throughput",     Q_KEY_STRING, .doc = "Throughput of zeroing." },
+    { "server",                    Q_KEY_STRING, .pattern = SERVER, .doc = "Server: its address or name." },
+    { "server-secret",             Q_KEY_STRING, .max_length = 256, .secret = true, .doc = "Password of the user on the REST server, or the secret key for S3." },
+    { "share",                     Q_KEY_STRING, .doc = "Share." },
+    { "shared",                    Q_KEY_BOOL,   .doc = "The storage has the same content on all nodes." },
+    { "skip-cert-verification",    Q_KEY_BOOL,   .standard = "0", .doc = "Do not check the certificate." },
+    { "smbversion",                Q_KEY_STRING, .words = "default 2.0 2.1 3 3.0 3.11", .standard = "default", .doc = "SMB version." },
+    { "snapshot-as-volume-chain",  Q_KEY_BOOL,   .standard = "0", .doc = "Snapshots as chains of volumes." },
+    { "sparse",                    Q_KEY_BOOL,   .doc = "Sparse volumes." },
+    { "subdir",                    Q_KEY_STRING, .doc = "Directory in the share." },
+    { "tagged_only",               Q_KEY_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
+    { "target",                    Q_KEY_STRING, .doc = "iSCSI target." },
+    { "thinpool",                  Q_KEY_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
+    { "trusted",                   Q_KEY_BOOL,   .doc = "Follow links that lead outside the storage, and run its hook scripts unchecked. Only root can turn it on. Default: 0 on a share, or if another user defines the storage; else 1." },
+    { "username",                  Q_KEY_STRING, .doc = "User; for iSCSI, the CHAP name; for S3, the access key." },
+    { "vgname",                    Q_KEY_STRING, .pattern = NAME, .doc = "Volume group: its name." },
+    { "zfs-base-path",             Q_KEY_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },
     { NULL },
 };
 /* clang-format on */
 
-const StorageKey *
+const QKey *
 storage_key_find(const char *name)
 {
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
-        if (strcmp(key->name, name) == 0) {
-            return key;
-        }
-    }
-    return NULL;
+    return q_key_find(storage_keys, NULL, name);
 }
 
 bool
-storage_key_is_fixed(const StorageKey *key, const char *type)
+storage_key_is_fixed(const QKey *key, const char *type)
 {
     const StorageType *found = storage_type_find(type);
 
@@ -107,11 +117,11 @@ storage_key_is_fixed(const StorageKey *key, const char *type)
 }
 
 bool
-storage_key_is_of(const StorageKey *key, const char *type)
+storage_key_is_of(const QKey *key, const char *type)
 {
     const StorageType *found = storage_type_find(type);
 
-    return key->common || storage_key_is_fixed(key, type)
+    return q_is_word_of(STORAGE_COMMON_KEYS, key->name) || storage_key_is_fixed(key, type)
            || (found != NULL && q_is_word_of(found->optional, key->name));
 }
 
@@ -240,48 +250,10 @@ check_more(const StorageType *type, const char *key, const char *value, GError *
                           type->type, value);
 }
 
-/* NODE_LIST, without the backtracking frame that the regular expression keeps for each name. */
-static bool
-is_node_list(const char *text)
-{
-    do {
-        size_t length = strspn(text, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-");
-
-        if (length == 0 || text[0] == '-' || text[length - 1] == '-') {
-            return false;
-        }
-        text += length + strspn(text + length, ",; ");
-    } while (*text != '\0');
-    return true;
-}
-
-static bool
-check_simple(const StorageKey *key, const char *value, GError **error)
-{
-    gint64 number;
-
-    if (key->type == STORAGE_INT
-        && !g_ascii_string_to_signed(value, 10, (gint64)key->min, (gint64)key->max, &number,
-                                     NULL)) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a number from %.0f to %.0f", value,
-                           key->min, key->max);
-    }
-    if (key->words != NULL && !q_is_word_of(key->words, value)) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "value '%s' does not have a value in the enumeration '%s'", value,
-                           key->words);
-    }
-    return key->pattern == NULL
-           || (strcmp(key->name, "nodes") == 0 ? is_node_list(value)
-                                               : q_matches(key->pattern, value))
-           || q_set_error(error, Q_ERROR_INVALID,
-                          "value does not match the regex pattern: '%s' (%s)", value, key->doc);
-}
-
 /* A keyring has several lines. A password may end with a line break, which is not stored; any other
  * would add a line to the credentials file of mount.cifs. */
 static bool
-has_line_break(const StorageKey *key, const char *value)
+has_line_break(const QKey *key, const char *value)
 {
     g_autofree char *copy = g_strdup(value);
 
@@ -290,7 +262,7 @@ has_line_break(const StorageKey *key, const char *value)
 }
 
 char *
-storage_key_check(const StorageKey *key, const char *type, const char *value, GError **error)
+storage_key_check(const QKey *key, const char *type, const char *value, GError **error)
 {
     const StorageType *found = storage_type_find(type);
     bool yes;
@@ -299,15 +271,11 @@ storage_key_check(const StorageKey *key, const char *type, const char *value, GE
         q_set_error(error, Q_ERROR_INVALID, "the value must be one line of text");
         return NULL;
     }
-    if (key->type == STORAGE_BOOL) {
-        if (!q_parse_bool(value, &yes)) {
-            q_set_error(error, Q_ERROR_INVALID, "type check ('boolean') failed - got '%s'", value);
-            return NULL;
-        }
-        return g_strdup(yes ? "1" : "0");
-    }
-    if (!check_simple(key, value, error) || !check_more(found, key->name, value, error)) {
+    if (!q_key_check(key, value, error) || !check_more(found, key->name, value, error)) {
         return NULL;
+    }
+    if (key->kind == Q_KEY_BOOL) {
+        return g_strdup(q_parse_bool(value, &yes) && yes ? "1" : "0");
     }
     return strcmp(key->name, "content") == 0 ? check_content(found, value, error) : g_strdup(value);
 }

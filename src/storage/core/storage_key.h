@@ -1,29 +1,17 @@
 #pragma once
-#include "base/property_string.h"
+#include "base/key.h"
 #include "storage/core/type.h"
 
 /* What storage.cfg may say: the types of storage, the keys that each takes, the values of those. */
-typedef enum { STORAGE_STRING, STORAGE_BOOL, STORAGE_INT } StorageKeyType;
 
-typedef struct {
-    const char *name;
-    StorageKeyType type;
-    bool common; /* every type takes it; the others are listed in each StorageType */
-    const char *words;
-    const char *pattern;
-    double min, max;
-    bool secret; /* stands in a file of its own (secret.h), never in storage.cfg */
-    const char *doc;
-    const char *standard; /* what holds without it, for the reference */
-    int since;            /* the cluster version that it needs; 0: none */
-} StorageKey;
+/* Each StorageType lists its keys. A secret one stands in a file of its own (secret.h). */
+extern const QKey storage_keys[];
+#define STORAGE_COMMON_KEYS "comment content disable nodes" /* of every type */
 
-extern const StorageKey storage_keys[]; /* ends with a row without name */
-
-const StorageKey *storage_key_find(const char *name); /* or NULL */
-bool storage_key_is_of(const StorageKey *key, const char *type);
-bool storage_key_is_fixed(const StorageKey *key, const char *type);
+const QKey *storage_key_find(const char *name); /* or NULL */
+bool storage_key_is_of(const QKey *key, const char *type);
+bool storage_key_is_fixed(const QKey *key, const char *type);
 
 /** storage_key_check: @type: one that storage_type_find() knows. Errors: Q_ERROR_INVALID
  *  Returns: (transfer full): the value as it is written */
-char *storage_key_check(const StorageKey *key, const char *type, const char *value, GError **error);
+char *storage_key_check(const QKey *key, const char *type, const char *value, GError **error);

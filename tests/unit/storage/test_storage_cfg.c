@@ -118,14 +118,14 @@ test_add(void)
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(StorageConfig) config = storage_config_parse(NULL);
         g_autoptr(GHashTable) values = parse_keys(cases[i].keys);
-        g_autofree char *blame = NULL;
         g_autoptr(GError) error = NULL;
-        bool done = storage_config_add(config, cases[i].type, cases[i].id, values, &blame, &error);
+        bool done = storage_config_add(config, cases[i].type, cases[i].id, values, &error);
         g_autofree char *text = storage_config_text(config);
 
         g_test_message("%s %s %s", cases[i].type, cases[i].id, cases[i].keys);
         g_assert_true(done == (cases[i].result != NULL));
-        g_assert_cmpstr(blame, ==, cases[i].blame);
+        const GPtrArray *blames = error != NULL ? q_error_blames(error) : NULL;
+        g_assert_cmpstr(blames != NULL ? blames->pdata[0] : NULL, ==, cases[i].blame);
         g_assert_cmpstr(text, ==, cases[i].result != NULL ? cases[i].result : "");
     }
 }
@@ -139,19 +139,19 @@ test_change(void)
     char *path[] = { (char *)"path", NULL }, *nodes[] = { (char *)"nodes", NULL };
     g_autoptr(GHashTable) nothing = parse_keys("");
 
-    g_assert_false(storage_config_set(config, "shared", other, NULL, NULL, NULL)); /* fixed */
-    g_assert_false(storage_config_set(config, "shared", nothing, path, NULL, NULL));
+    g_assert_false(storage_config_set(config, "shared", other, NULL, NULL)); /* fixed */
+    g_assert_false(storage_config_set(config, "shared", nothing, path, NULL));
     char *unknown[] = { (char *)"foo", NULL }, *both[] = { (char *)"disable", NULL };
-    g_assert_false(storage_config_set(config, "shared", nothing, unknown, NULL, NULL));
-    g_assert_false(storage_config_set(config, "shared", same, both, NULL, NULL));
-    g_assert_true(storage_config_set(config, "shared", same, nodes, NULL, NULL));
+    g_assert_false(storage_config_set(config, "shared", nothing, unknown, NULL));
+    g_assert_false(storage_config_set(config, "shared", same, both, NULL));
+    g_assert_true(storage_config_set(config, "shared", same, nodes, NULL));
     const QSection *shared = storage_config_find(config, "shared", NULL);
     g_assert_true(storage_section_is_disabled(shared));
     g_assert_true(storage_section_is_on(shared, "node3"));
     g_autofree char *text = storage_config_text(config);
     g_assert_nonnull(strstr(text, "\tunknown x\n"));
-    g_assert_false(storage_config_set(config, "strange", nothing, NULL, NULL, NULL));
-    g_assert_false(storage_config_set(config, "nope", nothing, NULL, NULL, NULL));
+    g_assert_false(storage_config_set(config, "strange", nothing, NULL, NULL));
+    g_assert_false(storage_config_set(config, "nope", nothing, NULL, NULL));
     g_assert_true(storage_config_remove(config, "shared", NULL));
     g_assert_false(storage_config_remove(config, "shared", NULL));
     g_autoptr(GError) error = NULL;

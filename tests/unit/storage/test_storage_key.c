@@ -47,7 +47,7 @@ test_check(void)
 static void
 test_of_type(void)
 {
-    const StorageKey *path = storage_key_find("path"), *comment = storage_key_find("comment");
+    const QKey *path = storage_key_find("path"), *comment = storage_key_find("comment");
 
     g_assert_true(storage_key_is_fixed(path, "dir"));
     g_assert_false(storage_key_is_of(path, "rbd"));
@@ -60,7 +60,7 @@ test_of_type(void)
 static void
 test_examples(void)
 {
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+    for (const QKey *key = storage_keys; key->name != NULL; key++) {
         g_test_message("%s: %s", key->name, key->doc);
         g_assert_true(key->pattern == NULL || strchr(key->doc, ':') != NULL);
     }
@@ -69,7 +69,7 @@ test_examples(void)
 static void
 test_line_breaks_in_secrets(void)
 {
-    const StorageKey *password = storage_key_find("password");
+    const QKey *password = storage_key_find("password");
     g_autofree char *ended = storage_key_check(password, "cifs", "word\n", NULL);
     g_autofree char *keyring =
         storage_key_check(storage_key_find("keyring"), "rbd", "[client.a]\n\tkey = b\n", NULL);

@@ -6,8 +6,9 @@ count_keys(const StorageType *type)
 {
     guint count = 0;
 
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
-        count += !key->common && storage_key_is_of(key, type->type);
+    for (const QKey *key = storage_keys; key->name != NULL; key++) {
+        count +=
+            !q_is_word_of(STORAGE_COMMON_KEYS, key->name) && storage_key_is_of(key, type->type);
     }
     return count;
 }
@@ -33,7 +34,7 @@ static void
 test_secrets_have_files(void)
 {
     for (const StorageType *type = storage_types; type->type != NULL; type++) {
-        for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+        for (const QKey *key = storage_keys; key->name != NULL; key++) {
             if (key->secret && storage_key_is_of(key, type->type)) {
                 g_assert_true(g_strcmp0(type->secret.key, key->name) == 0
                               || g_strcmp0(type->second_secret.key, key->name) == 0);
