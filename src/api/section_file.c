@@ -89,6 +89,8 @@ copy_values(ApiSection *s)
     GHashTable *spliced =
         splice != nullptr ? G_STRUCT_MEMBER(GHashTable *, s->args, splice->offset) : nullptr;
 
+    s->deleted = api_given_text(s->call, "delete");
+    s->values = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     for (const ApiParam *key = (ApiParam *)s->keys->data; key->field != nullptr; key++) {
         const char *name = api_param_name(key);
         char *value = g_strdup(spliced != nullptr ? g_hash_table_lookup(spliced, name)
@@ -265,8 +267,7 @@ api_section_add(ApiSection *s, GError **error)
 static bool
 delete_keys(const ApiSection *s, const char *deletable, GError **error)
 {
-    const char *list = api_given_text(s->call, "delete");
-    g_auto(GStrv) names = q_split_list(list != nullptr ? list : "");
+    g_auto(GStrv) names = q_split_list(s->deleted != nullptr ? s->deleted : "");
 
     for (char **name = names; *name != nullptr; name++) {
         if (deletable == nullptr ? find_key(s, *name) == nullptr
@@ -367,7 +368,6 @@ api_section_write_run(ApiCall *call, const void *args, GError **error)
     if (verb == API_DELETE) {
         hook = file->erase != nullptr ? file->erase : api_section_erase;
     }
-    s.values = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     if (!open_file(&s, file->begin, error) || !check_target(&s, error)) {
         return nullptr;
     }

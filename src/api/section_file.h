@@ -21,7 +21,8 @@ typedef struct {
     GArray *keys;     /* ApiParam, in the order in which they are written */
 
     /* These are set after .begin. */
-    GHashTable *values; /* name -> text, of the keys that a change gives */
+    GHashTable *values;  /* name -> text, of the keys that a change gives */
+    const char *deleted; /* (nullable): the parameter `delete` */
     char *text, *digest;
     QSectionConfig *config;
     QSection *section;  /* nullptr until a new one is added */
