@@ -379,7 +379,8 @@ carry_out(HaTrial *trial)
             || g_hash_table_contains(trial->paused, service->sid)
             || !is_carried_out(trial, service))
             continue;
-        if (ha_trial_has_failed(trial, service->target) && config != NULL
+        if (ha_trial_has_failed(trial, service->target)
+            && !ha_world_online(trial->world, service->target) && config != NULL
             && g_strcmp0(config->node, service->node) == 0) {
             any = fail_migration(trial, service, config) || any;
             continue;
