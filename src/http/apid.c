@@ -486,8 +486,9 @@ http_apid_main(void)
     }
     apid.view = view_new("quorate-apid");
     view_announce_logs(apid.view);
-    monitor_samples_record("quorate-apid", apid.view);
-    verdict_latest_start("quorate-apid", apid.view);
+    Runner *runner = runner_new("quorate-apid", Q_CFS_SOCKET);
+    monitor_samples_record(runner, apid.view);
+    verdict_latest_start(runner, apid.view);
     apid.shared = http_shared_new();
     apid.callers = http_callers_new(CALLS_OF_ONE_MAX, CALLS_MAX);
     apid.strangers = http_callers_new(LOGINS_OF_ONE_MAX, CALLS_MAX);
@@ -499,7 +500,6 @@ http_apid_main(void)
         q_err("%s", error->message);
         return 1;
     }
-    Runner *runner = runner_new("quorate-apid", Q_CFS_SOCKET);
     runner_wake(runner_add(runner, &house_job, &apid), 0);
     runner_add(runner, &http_session_job, NULL);
     runner_add(runner, &http_key_job, NULL);

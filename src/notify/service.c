@@ -1,4 +1,5 @@
 #include "notify/service.h"
+#include <stdatomic.h>
 #include "cfs/client/conditions.h"
 #include "notify/core/ha_notice.h"
 #include "notify/core/ledger.h"
@@ -14,23 +15,19 @@ enum {
     QUEUE_REREAD_TICKS = 6 * REREAD_TICKS,
 };
 
-struct NotifyService {
+static _Atomic bool is_sender_now;
+
+typedef struct {
     CfsClient *cfs;               /* NULL: not connected */
     JsonObject *quorum, *members; /* as last read; NULL: to be read */
     int64_t ticks;
     NotifyElection *election;
     NotifyOutage *outage;
     NotifyDeliverer *deliverer;
-    int is_sender; /* atomic */
+    RunnerJob *of_sender;
     bool was_sender;
     char *outage_failure, *spool_failure, *delivery_failure;
-};
-
-void
-notify_log_failure(char **logged, const char *action, const GError *error)
-{
-    runner_log_failure(logged, action, error);
-}
+} NotifyService;
 
 static void
 work_with_quorum(NotifyService *service, JsonObject *members)
@@ -38,7 +35,9 @@ work_with_quorum(NotifyService *service, JsonObject *members)
     g_autoptr(GError) spool_error = NULL, delivery_error = NULL;
     bool is_sender = notify_election_tick(service->election, service->cfs, members);
 
-    g_atomic_int_set(&service->is_sender, is_sender);
+    if (!atomic_exchange(&is_sender_now, is_sender) && is_sender) {
+        runner_wake(service->of_sender, 0);
+    }
     if (is_sender != service->was_sender) {
         q_info(is_sender ? "this node now sends the cluster's notifications"
                          : "this node has stopped sending the cluster's notifications");
@@ -114,7 +113,7 @@ tick(JobRun *run, GError **unused)
     if (known && q_json_bool(service->quorum, "quorate", false)) {
         work_with_quorum(service, service->members);
     } else {
-        g_atomic_int_set(&service->is_sender, false);
+        is_sender_now = false;
         notify_election_pause(service->election);
     }
     service->ticks++;
@@ -132,20 +131,20 @@ static const JobRow notify_job = {
     .settle_ms = NOTIFY_TICK_MS,
 };
 
-NotifyService *
-notify_service_new(Runner *runner)
+void
+notify_service_add(Runner *runner, RunnerJob *of_sender)
 {
     NotifyService *service = g_new0(NotifyService, 1);
 
+    service->of_sender = of_sender;
     service->election = notify_election_new();
     service->outage = notify_outage_new();
     service->deliverer = notify_deliverer_new();
     runner_add(runner, &notify_job, service);
-    return service;
 }
 
 bool
-notify_service_is_sender(const NotifyService *service)
+notify_service_is_sender(void)
 {
-    return g_atomic_int_get(&service->is_sender) != 0;
+    return is_sender_now;
 }

@@ -12,6 +12,7 @@
 #include "guest/device/facts.h"
 #include "monitor/checks/cluster/host_conditions.h"
 #include "monitor/views/observer.h"
+#include "notify/service.h"
 #include "ops/conversion/service.h"
 #include "ops/shutdown/service.h"
 #include "ops/update/service.h"
@@ -36,6 +37,7 @@ static const JobRow *const jobs[] = {
     &backup_schedule_job,
     &backup_tracking_sweep_job,
     &conversion_job,
+    &host_conditions_job,
     &restic_site_watch_job,
     &restic_upkeep_job,
     &shutdown_service_job,
@@ -72,8 +74,7 @@ main(int argc, char **argv)
     }
     stats_sampler_add_jobs(runner);
     replication_schedule_new(runner); /* as long as the process */
-    monitor_observer_start("quorate-schedd", notify_service_new(runner));
-    monitor_host_conditions_start("quorate-schedd");
+    notify_service_add(runner, runner_add(runner, &monitor_observer_job, NULL));
     guest_facts_publish(runner, "quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);

@@ -1,4 +1,5 @@
 #include "monitor/views/latest.h"
+#include <stdatomic.h>
 #include "monitor/views/verdict.h"
 #include "monitor/views/expiry.h"
 #include "sys/clock.h"
@@ -15,9 +16,9 @@ enum {
 static struct {
     GMutex lock;
     GCond changed;
-    const char *program;
+    RunnerJob *job;
     ClusterView *view;
-    bool is_wanted;
+    _Atomic bool is_wanted;
     bool is_large;
     int64_t attempts;
     int64_t began_ms,
@@ -41,11 +42,12 @@ store(JsonObject *verdict, int64_t began_ms)
     latest.next_ms = now_ms + MIN((now_ms - began_ms) * COST_FACTOR, PAUSE_MAX_MS);
 }
 
-static void
-compute(bool is_wanted)
+static bool
+compute(JobRun *run, GError **error)
 {
     int64_t began_ms = q_clock_mono_ms();
-    g_autoptr(CfsClient) cfs = cfs_client_connect(latest.program, NULL);
+    CfsClient *cfs = run->cfs;
+    bool is_wanted = atomic_exchange(&latest.is_wanted, false);
     bool is_due = cfs != NULL && (is_wanted || verdict_expiry_is_due(cfs));
     g_autoptr(JsonObject) result =
         is_due && view_is_ready(latest.view) ? verdict_check(cfs, latest.view, NULL) : NULL;
@@ -58,32 +60,24 @@ compute(bool is_wanted)
     }
     latest.attempts += is_wanted;
     g_cond_broadcast(&latest.changed);
+    run->again_ms = MAX(VERDICT_EXPIRY_MS, latest.next_ms - q_clock_mono_ms());
     g_mutex_unlock(&latest.lock);
+    return true;
 }
 
-static gpointer
-run(gpointer data)
-{
-    for (;;) {
-        g_mutex_lock(&latest.lock);
-        int64_t pause_ms = MAX(VERDICT_EXPIRY_MS, latest.next_ms - q_clock_mono_ms());
-        int64_t until_us = g_get_monotonic_time() + (pause_ms * 1000);
-        while (!latest.is_wanted && g_cond_wait_until(&latest.changed, &latest.lock, until_us)) {
-        }
-        bool is_wanted = latest.is_wanted;
-        latest.is_wanted = false;
-        g_mutex_unlock(&latest.lock);
-        compute(is_wanted);
-    }
-    return NULL;
-}
+static const JobRow verdict_job = {
+    .name = "verdict",
+    .run = compute,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = VERDICT_EXPIRY_MS,
+    .deadline_ms = 10 * 60 * 1000,
+};
 
 void
-verdict_latest_start(const char *program, ClusterView *view)
+verdict_latest_start(Runner *runner, ClusterView *view)
 {
-    latest.program = program;
     latest.view = view;
-    g_thread_unref(g_thread_new("verdict", run, NULL));
+    latest.job = runner_add(runner, &verdict_job, NULL);
 }
 
 static bool
@@ -102,7 +96,7 @@ verdict_latest(void)
     bool waits = !latest.is_large || !is_valid();
     if (waits || q_clock_mono_ms() >= latest.next_ms) {
         latest.is_wanted = true;
-        g_cond_broadcast(&latest.changed);
+        runner_wake(latest.job, 0);
     }
     while (waits && latest.attempts == attempts
            && g_cond_wait_until(&latest.changed, &latest.lock, until_us)) {

@@ -3,6 +3,7 @@
 #include "monitor/checks/table.h"
 #include "monitor/views/alerts.h"
 #include "notify/queue.h"
+#include "notify/service.h"
 #include "notify/store.h"
 #include "sys/clock.h"
 
@@ -17,14 +18,11 @@ enum {
 };
 
 typedef struct {
-    char *program;
-    const NotifyService *service;
-    CfsClient *cfs;      /* NULL: not connected */
+    CfsClient *cfs;
     GPtrArray *findings; /* NotifyFindings: the latest of each check; empty: none is current */
     GArray *next_ms;     /* int64_t: when each check is due */
     GHashTable *since;
     int64_t stepped_ms;
-    char *failure;
 } Observer;
 
 static void
@@ -82,11 +80,7 @@ step(Observer *observer, GError **error)
 {
     uint64_t version = CFS_ABSENT;
 
-    if (observer->cfs == NULL) {
-        observer->cfs = cfs_client_connect(observer->program, error);
-    }
-    g_autoptr(MonitorCluster) cluster =
-        observer->cfs != NULL ? monitor_cluster_read(observer->cfs, error) : NULL;
+    g_autoptr(MonitorCluster) cluster = monitor_cluster_read(observer->cfs, error);
     g_autofree char *text =
         cluster != NULL ? notify_store_read(observer->cfs, REPORTED_FILE, &version, error) : NULL;
     if (text == NULL) {
@@ -100,38 +94,37 @@ step(Observer *observer, GError **error)
     return report(observer, reported, version, now_ms, error);
 }
 
-static gpointer
-run(gpointer data)
+static bool
+observe(JobRun *run, GError **error)
 {
-    Observer *observer = data;
+    Observer *observer = run->data;
+    bool is_sender = notify_service_is_sender();
 
-    for (;;) {
-        g_autoptr(GError) error = NULL;
-
-        if (notify_service_is_sender(observer->service) && step(observer, &error)) {
-            observer->stepped_ms = q_clock_mono_ms();
-        } else {
-            g_clear_pointer(&observer->cfs, cfs_client_free);
-            g_ptr_array_set_size(observer->findings, 0);
-        }
-        if (q_clock_mono_ms() - observer->stepped_ms > FORGET_MS) {
-            g_hash_table_remove_all(observer->since);
-        }
-        notify_log_failure(&observer->failure, "check the cluster for notifications", error);
-        g_usleep((gulong)TICK_MS * 1000);
+    if (observer->findings == NULL) {
+        observer->findings = g_ptr_array_new_with_free_func((GDestroyNotify)notify_findings_free);
+        observer->next_ms = g_array_new(FALSE, TRUE, sizeof(int64_t));
+        observer->since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     }
-    return NULL;
+    if (q_clock_mono_ms() - observer->stepped_ms > FORGET_MS) {
+        g_hash_table_remove_all(observer->since);
+    }
+    if (run->is_resumed) {
+        g_ptr_array_set_size(observer->findings, 0);
+    }
+    observer->cfs = run->cfs;
+    run->again_ms = is_sender ? TICK_MS : 0;
+    if (!is_sender || !step(observer, error)) {
+        g_ptr_array_set_size(observer->findings, 0);
+        return !is_sender;
+    }
+    observer->stepped_ms = q_clock_mono_ms();
+    return true;
 }
 
-void
-monitor_observer_start(const char *program, const NotifyService *service)
-{
-    Observer *observer = g_new0(Observer, 1);
-
-    observer->program = g_strdup(program);
-    observer->service = service;
-    observer->findings = g_ptr_array_new_with_free_func((GDestroyNotify)notify_findings_free);
-    observer->next_ms = g_array_new(FALSE, TRUE, sizeof(int64_t));
-    observer->since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    g_thread_unref(g_thread_new("observer", run, observer));
-}
+const JobRow monitor_observer_job = {
+    .name = "checks",
+    .action = "check the cluster for notifications",
+    .run = observe,
+    .deadline_ms = 5 * 60 * 1000,
+    .data_bytes = sizeof(Observer),
+};

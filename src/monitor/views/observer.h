@@ -1,6 +1,5 @@
 #pragma once
-#include "notify/service.h"
+#include "runner/runner.h"
 
-/** monitor_observer_start: starts the thread that checks for conditions and queues their events,
- *  while this node is the sender. It runs as long as the process. */
-void monitor_observer_start(const char *program, const NotifyService *service);
+/* Runs the checks that have alerts, and queues their events, while this node is the sender. */
+extern const JobRow monitor_observer_job;

@@ -9,7 +9,6 @@
 #include "stats/sampler.h"
 #include "sys/clock.h"
 #include "sys/file.h"
-#include "sys/log.h"
 #include "sys/paths.h"
 #include "view/samples.h"
 
@@ -178,8 +177,8 @@ slot_path(int64_t slot)
 }
 
 typedef struct {
-    char *program;
     ClusterView *view;
+    int64_t slot, recorded_s;
 } Recorder;
 
 static int64_t
@@ -199,48 +198,42 @@ first_free_slot(void)
     return next;
 }
 
-static gpointer
-record(gpointer data)
+static bool
+record(JobRun *run, GError **error)
 {
-    const Recorder *recorder = data;
-    int64_t slot = first_free_slot(), recorded_s = 0;
-    CfsClient *cfs = NULL;
-    bool failing = false;
+    Recorder *recorder = run->data;
+    int64_t now_s = q_clock_wall_s();
+    int64_t after_s = recorder->recorded_s <= now_s ? recorder->recorded_s : 0; /* a clock jump */
+    bool is_due = now_s - after_s >= STATS_SAMPLE_S + SETTLE_S && view_is_ready(recorder->view);
+    g_autofree char *sample =
+        is_due ? take_sample(run->cfs, recorder->view, after_s, now_s - SETTLE_S) : NULL;
 
-    for (;;) {
-        g_usleep((gulong)POLL_S * G_USEC_PER_SEC);
-        int64_t now_s = q_clock_wall_s();
-        g_autoptr(GError) error = NULL;
-
-        recorded_s = recorded_s <= now_s ? recorded_s : 0; /* the clock was set back */
-        if (now_s - recorded_s < STATS_SAMPLE_S + SETTLE_S || !view_is_ready(recorder->view)
-            || (cfs == NULL && (cfs = cfs_client_connect(recorder->program, NULL)) == NULL)) {
-            continue;
-        }
-        g_autofree char *sample = take_sample(cfs, recorder->view, recorded_s, now_s - SETTLE_S);
-        if (sample == NULL) {
-            g_clear_pointer(&cfs, cfs_client_free); /* the connection may be lost */
-            continue;
-        }
-        g_autofree char *path = slot_path(slot++);
-        if ((!q_file_make_dir(SAMPLES_DIR, 0700, &error)
-             || !q_file_write_atomic(path, sample, strlen(sample), 0600, &error))
-            && !failing) {
-            q_warn("the history of /cluster/metrics/export will have a gap: %s", error->message);
-        }
-        failing = error != NULL;
-        recorded_s = time_of(sample);
+    if (sample == NULL) {
+        return true;
     }
-    return NULL;
+    g_autofree char *path = slot_path(recorder->slot);
+    if (!q_file_make_dir(SAMPLES_DIR, 0700, error)
+        || !q_file_write_atomic(path, sample, strlen(sample), 0600, error)) {
+        return false;
+    }
+    recorder->slot++;
+    recorder->recorded_s = time_of(sample);
+    return true;
 }
 
-void
-monitor_samples_record(const char *program, ClusterView *view)
-{
-    Recorder *recorder = g_new0(Recorder, 1);
+static const JobRow record_job = {
+    .name = "metrics-history",
+    .action = "record the history of /cluster/metrics/export",
+    .run = record,
+    .interval_ms = POLL_S * 1000L,
+    .deadline_ms = 2 * 60 * 1000,
+};
 
-    *recorder = (Recorder){ g_strdup(program), view };
-    g_thread_unref(g_thread_new("samples", record, recorder));
+void
+monitor_samples_record(Runner *runner, ClusterView *view)
+{
+    runner_add(runner, &record_job,
+               g_memdup2(&(Recorder){ view, first_free_slot() }, sizeof(Recorder)));
 }
 
 GPtrArray *

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "runner/runner.h"
 #include "view/view.h"
 
 /*
@@ -8,8 +9,8 @@
  * for each object, with its ID and its values in a fixed order, "-" for an unknown one.
  */
 
-/** monitor_samples_record: starts the thread that keeps them; it runs as long as the process */
-void monitor_samples_record(const char *program, ClusterView *view);
+/** monitor_samples_record: adds the job that keeps them */
+void monitor_samples_record(Runner *runner, ClusterView *view);
 
 /** monitor_samples_read: (transfer full) (element-type utf8): this node's newest sample, or with
  *  @history all, oldest first; only those later than @after_s */

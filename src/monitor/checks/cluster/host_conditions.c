@@ -19,7 +19,6 @@
 
 enum {
     ROUND_S = 10,
-    RETRY_S = 1,
     CLEAR_PERCENT = NODE_SPACE_WARN_PERCENT - 2, /* so that it does not flap around the limit */
     STEP_PERCENT = 5,
     ZPOOL_MS = 5000,
@@ -28,8 +27,7 @@ enum {
 };
 
 typedef struct {
-    char *program;
-    CfsClient *cfs;          /* NULL: not connected */
+    CfsClient *cfs;
     GPtrArray *before, *now; /* NodeCondition */
     HostCache findings;
 } Host;
@@ -183,14 +181,14 @@ check_ports(Host *host)
 }
 
 static bool
-publish_presence(Host *host)
+publish_presence(Host *host, GError **error)
 {
     JsonObject *arguments = q_json_with_string("key", NODE_HOST_CHECKS_KEY);
 
     json_object_set_string_member(arguments, "text", "running");
     json_object_set_string_member(arguments, "final", NODE_HOST_CHECKS_STOPPED);
     g_autoptr(JsonObject) ok =
-        cfs_client_call(host->cfs, "status.set", arguments, CFS_TIMEOUT_MS, NULL);
+        cfs_client_call(host->cfs, "status.set", arguments, CFS_TIMEOUT_MS, error);
     return ok != NULL;
 }
 
@@ -207,45 +205,37 @@ wait_for_facts(CfsClient *cfs)
     }
 }
 
-static gpointer
-run(gpointer data)
+static bool
+check_host_conditions(JobRun *run, GError **error)
 {
-    Host *host = data;
+    Host *host = run->data;
 
-    for (;;) {
-        g_usleep((gulong)(host->cfs != NULL ? ROUND_S : RETRY_S) * G_USEC_PER_SEC);
-        if (host->cfs == NULL) {
-            if ((host->cfs = cfs_client_connect(host->program, NULL)) == NULL) {
-                continue;
-            }
-            wait_for_facts(host->cfs);
-        }
-        host->now = node_conditions_new();
-        check_root(host);
-        check_storages(host);
-        check_pools(host);
-        check_kvm(host);
-        publish_foreign_rules(host);
-        host_findings_publish(host->cfs, &host->findings);
-        confinement_publish(host->cfs);
-        check_ports(host);
-        /* Also when nothing has changed: quorate-cfsd may have been restarted. */
-        if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)
-            || !publish_presence(host)) {
-            g_clear_pointer(&host->cfs, cfs_client_free);
-        }
-        g_ptr_array_unref(host->before);
-        host->before = g_steal_pointer(&host->now);
+    host->cfs = run->cfs;
+    if (run->is_resumed) {
+        wait_for_facts(host->cfs);
     }
-    return NULL;
+    g_clear_pointer(&host->before, g_ptr_array_unref);
+    host->before = host->now ?: node_conditions_new();
+    host->now = node_conditions_new();
+    check_root(host);
+    check_storages(host);
+    check_pools(host);
+    check_kvm(host);
+    publish_foreign_rules(host);
+    host_findings_publish(host->cfs, &host->findings);
+    confinement_publish(host->cfs);
+    check_ports(host);
+    return cfs_conditions_publish(host->cfs, "host", host->now, error)
+           && publish_presence(host, error);
 }
 
-void
-monitor_host_conditions_start(const char *program)
-{
-    Host *host = g_new0(Host, 1);
-
-    host->program = g_strdup(program);
-    host->before = node_conditions_new();
-    g_thread_unref(g_thread_new("conditions", run, host));
-}
+const JobRow host_conditions_job = {
+    .name = "host-checks",
+    .action = "publish this node's conditions",
+    .run = check_host_conditions,
+    .interval_ms = ROUND_S * 1000L,
+    .deadline_ms = 5 * 60 * 1000,
+    .watches_quorum = true,
+    .settle_ms = 1000,
+    .data_bytes = sizeof(Host),
+};
