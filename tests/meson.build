@@ -47,6 +47,7 @@ test('torture-availability', find_program('torture/test-availability'), suite: '
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('deletion-gate', find_program('house/test-deletion-gate'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('threads', find_program('house/test-threads'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('error-reasons', find_program('house/test-error-reasons'), suite: 'house', args: [meson.project_source_root()])
 test('citations', find_program('house/test-citations'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('intended', find_program('house/test-intended'), suite: 'house')
