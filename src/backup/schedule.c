@@ -554,5 +554,5 @@ const JobRow backup_cleanup_job = {
     .run = report_dead_tasks,
     .needs = JOB_NEEDS_NOTHING,
     .interval_ms = TICK_MS,
-    .deadline_ms = 60 * 1000,
+    .deadline_ms = 30 * 1000,
 };

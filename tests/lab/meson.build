@@ -15,7 +15,7 @@ endforeach
 # The scripts of a row share a lab: its number of nodes, then the scripts in their order. The file shared-lab has the rules.
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'storage-trust', 'shares', 'renumbered-lun', 'volumes-in-use', 'edited-files'],
-  'one-node-life': ['1', 'storage-read-only', 'restic-short', 'backup-owners', 'live-restore-short', 'second-site-short', 'guest-life-short', 'node-disks-short', 'new-space', 'package-lists', 'config-backup-short', 'stored-records'],
+  'one-node-life': ['1', 'storage-read-only', 'restic-short', 'backup-owners', 'live-restore-short', 'second-site-short', 'guest-life-short', 'node-disks-short', 'new-space', 'package-lists', 'late-job', 'config-backup-short', 'stored-records'],
   'two-nodes-rights': ['2', 'api-rights', 'storage-identity short', 'ha-migrate', 'ha-cache', 'kept-settings', 'confinement-short', 'file-restore-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'logout', 'api-edges', 'replication-reversal', 'volume-claims short', 'report short', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'host-checks-short', 'rolling-update-short', 'update-package short', 'preflight short', 'ha-rules',

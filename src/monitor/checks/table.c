@@ -10,6 +10,7 @@ const MonitorCheck monitor_checks[] = {
     { check_network },
     { check_fencing },
     { check_services },
+    { check_late_jobs, 10000 },
     { check_versions },
     { check_planned_work },
     { check_shutdown },

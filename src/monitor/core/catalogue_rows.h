@@ -302,6 +302,12 @@ ROW(BRIDGE_PORT, "bridge-port", FAULT,
     .alert = HOST_ALERT(0))
 ROW(SERVICE_STOPPED, "service", WARNING, "{daemon} is not running on node '{node}'", "To see why: systemctl status {daemon}",
     "systemctl start {daemon}", "{node}")
+/* An LRM with a thread that cannot be killed does not exit, so none would follow to renew its lease. */
+ROW(JOB_LATE, "job-late", WARNING, "The background job '{name}' of {daemon} on node '{node}' has not finished[ for {age}]",
+    "It probably waits for a storage or disk that hangs, and continues when that responds. "
+    "[{daemon=quorate-lrmd}Otherwise migrate the VMs away and reboot the node|Otherwise restart the daemon].",
+    "[{daemon=quorate-lrmd}|systemctl restart {daemon}]", "{node}",
+    .alert = { "node-condition", "late/{node}/{daemon}/{name}", "The background job '{name}' on node '{node}' is no longer late", 0, "condition={kind}" })
 
 /* ------------------------------------------------------------------ storages */
 

@@ -2,6 +2,7 @@
 #include "cfs/client/conditions.h"
 #include "guest/device/port_repair.h"
 #include "monitor/checks/table.h"
+#include "runner/runner.h"
 #include "sys/service.h"
 
 static FindingKind
@@ -94,6 +95,37 @@ check_services(Survey *survey)
     for (size_t i = 0; i < G_N_ELEMENTS(services); i++) {
         if (!q_service_running(services[i])) {
             FOUND(survey, FINDING_SERVICE_STOPPED, .node = survey->node, .daemon = services[i]);
+        }
+    }
+}
+
+static void
+add_late_jobs(Survey *survey, const char *node, const char *daemon)
+{
+    g_autofree char *key = g_strconcat(RUNNER_LATE_KEY, daemon, nullptr);
+    g_autoptr(JsonNode) status = monitor_status(survey->cluster, node, key);
+    JsonObject *late = status != nullptr && JSON_NODE_HOLDS_OBJECT(status)
+                           ? json_node_get_object(status)
+                           : nullptr;
+    g_autoptr(GList) names = late != nullptr ? json_object_get_members(late) : nullptr;
+
+    for (const GList *name = names; name != nullptr; name = name->next) {
+        FOUND(survey, FINDING_JOB_LATE, .node = node, .daemon = daemon, .name = name->data,
+              .age_s = MAX(survey->cluster->now_s - q_json_int(late, name->data, 0), 0));
+    }
+}
+
+void
+check_late_jobs(Survey *survey)
+{
+    static const char *const daemons[] = { "quorate-apid", "quorate-lrmd", "quorate-schedd" };
+
+    MONITOR_EACH_NODE (survey->cluster, node) {
+        for (size_t i = 0; node->online && i < G_N_ELEMENTS(daemons); i++) {
+            add_late_jobs(survey, node->name, daemons[i]);
+        }
+        if (!node->online) {
+            survey_unknown(survey, "late/%s/", node->name);
         }
     }
 }
