@@ -115,6 +115,7 @@ const QKey datacenter_options[] = {
     { "notify", Q_KEY_TEXT, .properties = notify_rows, .doc = "Deprecated notification settings; only stored." },
     { "registered-tags", Q_KEY_STRING, .is_tolerated = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     { "replication", Q_KEY_TEXT, .properties = migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
+    { "summary-schedule", Q_KEY_STRING, .max_length = 128, .pattern = "[^#]+", .format = "pve-calendar-event", .since = 6, .doc = "When `pvecm summary` is sent as a notification, as a calendar event." },
     { "tag-style", Q_KEY_TEXT, .properties = tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
     { "u2f", Q_KEY_TEXT, .properties = u2f_rows, .doc = "appid=…,origin=…; only stored, see webauthn." },
     { "user-tag-access", Q_KEY_TEXT, .properties = user_tag_access_rows, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },

@@ -7,6 +7,7 @@
 #include "ha/core/model/resource.h"
 #include "ha/core/rules/rules.h"
 #include "ha/world/world.h"
+#include "replication/core/calendar.h"
 
 void
 validate_corosync(Validation *check)
@@ -22,7 +23,12 @@ void
 validate_datacenter(Validation *check)
 {
     g_autoptr(GPtrArray) problems = datacenter_problems(check->text);
+    g_autofree char *schedule = datacenter_value(check->text, "summary-schedule");
+    g_autoptr(GError) error = nullptr;
 
+    if (schedule != nullptr && !calendar_check(schedule, &error)) {
+        g_ptr_array_add(problems, g_strdup_printf("summary-schedule: %s", error->message));
+    }
     problem_add_warnings(check, problems);
 }
 

@@ -3,8 +3,16 @@
 #include "base/property_string.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/datacenter_merge.h"
+#include "replication/core/calendar.h"
 
-static const ApiSplice option_splice = { .keys = datacenter_options, .check = datacenter_check };
+static bool
+check_option(const char *name, const char *value, GError **error)
+{
+    return datacenter_check(name, value, error)
+           && (!g_str_equal(name, "summary-schedule") || calendar_check(value, error));
+}
+
+static const ApiSplice option_splice = { .keys = datacenter_options, .check = check_option };
 
 /* ------------------------------------------------------------------ the file */
 

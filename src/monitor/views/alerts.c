@@ -31,7 +31,7 @@ event_new(const Survey *survey, JsonObject *finding, const FindingRow *row)
         row->alert.type, q_json_string(finding, "node", survey->node),
         is_fault ? NOTIFY_ERROR : NOTIFY_WARNING, q_json_string(finding, "text", ""), body);
 
-    set_fields(event, "kind={kind} vmid={vmid}", finding);
+    set_fields(event, "kind={kind} case={case} vmid={vmid}", finding);
     set_fields(event, row->alert.fields ?: "", finding);
     if (finding_kind(row) == FINDING_NODE_DOWN) {
         activity_describe_absence(survey->cfs, q_json_string(finding, "node", ""), event->fields);

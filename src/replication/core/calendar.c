@@ -413,3 +413,13 @@ calendar_longest_gap_s(const char *schedule, int64_t now_s)
     }
     return gap_s;
 }
+
+bool
+calendar_check(const char *text, GError **error)
+{
+    g_autoptr(Calendar) calendar = calendar_parse(text, error);
+
+    return calendar != nullptr
+           && (calendar_has_date(calendar)
+               || q_set_error(error, Q_ERROR_INVALID, "that date does not exist"));
+}

@@ -17,6 +17,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Calendar, calendar_free)
 /** calendar_has_date: false if no day from 1970 on matches, as with 30 February */
 bool calendar_has_date(const Calendar *calendar);
 
+/** calendar_check: whether @text is a calendar event that has a date. Errors: Q_ERROR_INVALID */
+[[nodiscard]] bool calendar_check(const char *text, GError **error);
+
 /**
  * calendar_next:
  * @after_s: epoch
