@@ -50,38 +50,14 @@ compare_ids(gconstpointer a, gconstpointer b)
 }
 
 typedef struct {
-    StorageConfig *config;
-    uint64_t version;
-    char *digest;
-} StorageFile;
-
-static void
-storage_file_clear(StorageFile *file)
-{
-    storage_config_free(file->config);
-    g_free(file->digest);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageFile, storage_file_clear)
-
-static bool
-read_file(CfsClient *cfs, StorageFile *file, GError **error)
-{
-    g_autofree char *text = cfs_read_or_empty(cfs, STORAGE_CFG, &file->version, error);
-
-    if (text == NULL) {
-        return false;
-    }
-    file->config = storage_config_parse(text);
-    file->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
-    return true;
-}
-
-typedef struct {
-    char *type;
-} IndexArgs;
+    char *storage, *type, *digest;
+    GHashTable *keys;
+    char **delete;
+    bool force;
+} ConfigArgs;
 
 static const ApiParam index_params[] = {
-    API_PARAM(IndexArgs, type, API_STRING, .optional = true, .doc = "Only this type."),
+    API_PARAM(ConfigArgs, type, API_STRING, .optional = true, .doc = "Only this type."),
     { 0 },
 };
 
@@ -92,29 +68,31 @@ static const ApiColumn index_columns[] = {
     { 0 },
 };
 
-/* ------------------------------------------------------------------ one */
-
-typedef struct {
-    char *storage;
-    char *type;
-    GHashTable *keys;
-    char **delete;
-    char *digest;
-    bool force;
-} ConfigArgs;
-
 #define PARAM_STORAGE API_PARAM(ConfigArgs, storage, API_STORAGE, .doc = "Storage id.")
 
 static const ApiParam one_params[] = { PARAM_STORAGE, { 0 } };
 
 /* ------------------------------------------------------------------ changing */
 
-typedef struct {
-    bool (*change)(StorageConfig *config, const ConfigArgs *args, GError **error);
-    /* more: what else changes with it, in the same update */
-    void (*more)(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args);
-    bool keeps_media;
+typedef enum : uint8_t {
+    TO_ADD,
+    TO_SET,
+    TO_REMOVE,
+    TO_UNDO, /* removes a storage that was just added; its rights were there before */
 } Change;
+
+/* @digest: (nullable): the one that the file must have. @version: (out) (optional) */
+static StorageConfig *
+read_file(CfsClient *cfs, const char *digest, uint64_t *version, GError **error)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, STORAGE_CFG, version, error);
+
+    if (text == NULL) {
+        return NULL;
+    }
+    g_autofree char *actual = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
+    return api_check_digest(digest, actual, error) ? storage_config_parse(text) : NULL;
+}
 
 typedef struct {
     const char *id;
@@ -149,44 +127,62 @@ reset_media(ApiCall *call, CfsTxn *txn, const StorageConfig *config, const Confi
         &(MediaEntry){ args->storage, entry, is_added && path == NULL ? "" : path }, error);
 }
 
+/* Adds to @txn what else changes with the storage. */
+static bool
+change_with_it(ApiCall *call, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args,
+               Change change, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    const QSection *section = storage_config_find(config, args->storage, NULL);
+
+    if (change == TO_REMOVE || change == TO_UNDO) {
+        storage_drop_secrets(cfs, txn, args->storage);
+    } else if (section != NULL) {
+        storage_keep_secrets(cfs, txn, section, args->keys, args->delete);
+    }
+    if (change == TO_REMOVE) {
+        storage_drop_rights(cfs, txn, args->storage);
+    }
+    return change == TO_SET || reset_media(call, txn, config, args, error);
+}
+
 /* Reads, changes and writes on condition of the version read; again if somebody was faster. */
 static bool
-change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change *change,
-            GError **error)
+change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, Change change, GError **error)
 {
     for (int try = 1;; try++) {
-        g_auto(StorageFile) file = { 0 };
+        uint64_t version = CFS_ABSENT;
+        g_autoptr(StorageConfig) config = read_file(cfs, args->digest, &version, error);
         g_autoptr(GError) failed = NULL;
 
-        if (!read_file(cfs, &file, error)) {
+        if (config == NULL) {
             return false;
         }
-        if (!api_check_digest(args->digest, file.digest, error)) {
-            return false;
-        }
-        g_autofree char *before = storage_config_text(file.config);
-        if (!change->change(file.config, args, error)) {
+        g_autofree char *before = storage_config_text(config);
+        if (!(change == TO_ADD
+                  ? storage_config_add(config, args->type, args->storage, args->keys, error)
+              : change == TO_SET
+                  ? storage_config_set(config, args->storage, args->keys, args->delete, error)
+                  : storage_config_remove(config, args->storage, error))) {
             return false;
         }
         bool loses_trust = false;
-        if (!api_storage_limit_trust(call, before, file.config, args->storage, &loses_trust,
-                                     error)) {
+        if (!api_storage_limit_trust(call, before, config, args->storage, &loses_trust, error)) {
             return false;
         }
-        g_autofree char *text = storage_config_checked_text(file.config, error);
+        g_autofree char *text = storage_config_checked_text(config, error);
         if (text == NULL || !api_storage_check_reserved(call, before, text, error)) {
             return false;
         }
         ResticIdText key = { 0 };
-        if (!api_storage_check_restic(call, storage_config_find(file.config, args->storage, NULL),
+        if (!api_storage_check_restic(call, storage_config_find(config, args->storage, NULL),
                                       args->type != NULL, args->keys, args->delete, &key, error)) {
             return false;
         }
         CfsTxn *txn = cfs_txn_new();
-        cfs_txn_if_version(txn, STORAGE_CFG, file.version);
+        cfs_txn_if_version(txn, STORAGE_CFG, version);
         cfs_txn_write(txn, STORAGE_CFG, text);
-        change->more(cfs, txn, file.config, args);
-        if (!change->keeps_media && !reset_media(call, txn, file.config, args, error)) {
+        if (!change_with_it(call, txn, config, args, change, error)) {
             cfs_txn_free(txn);
             return false;
         }
@@ -213,10 +209,9 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
 static JsonNode *
 change_answer(const ConfigArgs *args, CfsClient *cfs, GError **error)
 {
-    g_auto(StorageFile) file = { 0 };
-    const QSection *section = read_file(cfs, &file, error)
-                                  ? storage_config_find(file.config, args->storage, error)
-                                  : NULL;
+    g_autoptr(StorageConfig) config = read_file(cfs, NULL, NULL, error);
+    const QSection *section =
+        config != NULL ? storage_config_find(config, args->storage, error) : NULL;
     if (section == NULL) {
         return NULL;
     }
@@ -225,52 +220,6 @@ change_answer(const ConfigArgs *args, CfsClient *cfs, GError **error)
     json_object_set_string_member(answer, "type", q_section_type(section));
     return q_json_node_object(answer);
 }
-
-static bool
-add_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
-{
-    return storage_config_add(config, args->type, args->storage, args->keys, error);
-}
-
-static bool
-set_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
-{
-    return storage_config_set(config, args->storage, args->keys, args->delete, error);
-}
-
-static bool
-remove_storage(StorageConfig *config, const ConfigArgs *args, GError **error)
-{
-    return storage_config_remove(config, args->storage, error);
-}
-
-static void
-keep_secrets(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args)
-{
-    const QSection *section = storage_config_find(config, args->storage, NULL);
-
-    if (section != NULL) {
-        storage_keep_secrets(cfs, txn, section, args->keys, args->delete);
-    }
-}
-
-static void
-drop_secrets(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args)
-{
-    storage_drop_secrets(cfs, txn, args->storage);
-}
-
-static void
-drop_all(CfsClient *cfs, CfsTxn *txn, const StorageConfig *config, const ConfigArgs *args)
-{
-    storage_drop_secrets(cfs, txn, args->storage);
-    storage_drop_rights(cfs, txn, args->storage);
-}
-
-static const Change to_add = { add_storage, keep_secrets };
-static const Change to_set = { set_storage, keep_secrets, .keeps_media = true };
-static const Change to_remove = { remove_storage, drop_all };
-static const Change to_undo = { remove_storage, drop_secrets }; /* rights were there before */
 
 static const ApiParam create_params[] = {
     PARAM_STORAGE,
@@ -341,13 +290,13 @@ create_run(ApiCall *call, const void *data, GError **error)
                     args->storage);
         return NULL;
     }
-    if (cfs == NULL || !change_file(call, cfs, args, &to_add, error)) {
+    if (cfs == NULL || !change_file(call, cfs, args, TO_ADD, error)) {
         return NULL;
     }
     if (!try_storage(call, cfs, args, &failed)) {
         g_autoptr(GError) undo = NULL;
 
-        if (!change_file(call, cfs, args, &to_undo, &undo)) {
+        if (!change_file(call, cfs, args, TO_UNDO, &undo)) {
             api_warn(call, "storage '%s' stays in storage.cfg: %s", args->storage, undo->message);
         }
         g_propagate_prefixed_error(error, g_steal_pointer(&failed), "create storage failed: ");
@@ -381,15 +330,15 @@ loses_storage(const char *node, const char *volid, gconstpointer data)
 static bool
 check_copies(ApiCall *call, const ConfigArgs *args, const char *nodes, GError **error)
 {
-    g_auto(StorageFile) file = { 0 };
+    g_autoptr(StorageConfig) config = read_file(api_cfs(call, NULL), NULL, NULL, error);
     g_auto(GStrv) names = q_split_list(nodes);
     g_autofree char *action =
         g_strdup_printf("%s storage '%s'", *nodes != '\0' ? "restrict" : "remove", args->storage);
 
-    if (!read_file(api_cfs(call, NULL), &file, error)) {
+    if (config == NULL) {
         return false;
     }
-    Restriction restriction = { storage_config_find(file.config, args->storage, NULL), names };
+    Restriction restriction = { storage_config_find(config, args->storage, NULL), names };
     Removal removal = { action, args->force, .takes = loses_storage, .data = &restriction };
     return restriction.storage == NULL || api_check_removal(call, &removal, error);
 }
@@ -419,7 +368,7 @@ update_run(ApiCall *call, const void *data, GError **error)
             && !api_storage_check_no_replicas(call, args->storage, error))) {
         return NULL;
     }
-    return change_file(call, cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;
+    return change_file(call, cfs, args, TO_SET, error) ? change_answer(args, cfs, error) : NULL;
 }
 
 static bool
@@ -477,7 +426,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_STORAGE, .id = args->storage });
-    if (!change_file(call, cfs, args, &to_remove, error)) {
+    if (!change_file(call, cfs, args, TO_REMOVE, error)) {
         return NULL;
     }
     api_give_deferred_cautions(call);
