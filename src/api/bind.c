@@ -1,22 +1,9 @@
 #include "api/bind.h"
 #include <string.h>
+#include "base/section_config.h"
 
 static const char *const missing = "property is missing and it is not optional";
 static const char *const unknown = OPS_UNKNOWN_PARAMETER;
-
-static char **
-split_list(const char *text)
-{
-    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
-    g_auto(GStrv) parts = g_strsplit_set(text, ",; \t\n", -1);
-
-    for (char **part = parts; *part != NULL; part++) {
-        if (**part != '\0') {
-            g_strv_builder_add(words, *part);
-        }
-    }
-    return g_strv_builder_end(words);
-}
 
 typedef struct {
     ApiArgs *args;
@@ -99,7 +86,7 @@ put_text(Binding *binding, const ApiParam *param, const char *text)
         *(double *)field = g_ascii_strtod(text, NULL);
         break;
     case 'v':
-        *(char ***)field = split_list(text);
+        *(char ***)field = q_split_list(text);
         break;
     default:
         *(char **)field = g_strdup(text);

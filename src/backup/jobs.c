@@ -84,16 +84,6 @@ backup_job_state_read(CfsClient *cfs, const char *id, uint64_t *version, GError 
     return text != NULL ? backup_job_state_parse(text) : NULL;
 }
 
-static void
-make_directory(CfsClient *cfs, const char *path)
-{
-    CfsTxn *txn = cfs_txn_new();
-
-    cfs_txn_mkdir(txn, path);
-    Q_BEST_EFFORT(
-        cfs_txn_commit(cfs, txn, NULL, NULL)); /* it may exist; otherwise the write reports it */
-}
-
 bool
 backup_job_state_write(CfsClient *cfs, const char *id, const BackupJobState *state,
                        uint64_t version, GError **error)
@@ -101,7 +91,7 @@ backup_job_state_write(CfsClient *cfs, const char *id, const BackupJobState *sta
     g_autofree char *path = backup_job_state_path(id), *text = backup_job_state_text(state);
 
     if (version == CFS_ABSENT) {
-        make_directory(cfs, BACKUP_STATE_DIR);
+        cfs_try_mkdir(cfs, BACKUP_STATE_DIR);
     }
     return cfs_write(cfs, path, text, version, error);
 }

@@ -47,12 +47,6 @@ sdn_api_may_see(ApiCall *call, const char *path)
     return api_may(call, path, "SDN.Audit") || api_may(call, path, "SDN.Allocate");
 }
 
-bool
-sdn_api_denied(GError **error, const char *path, const char *privileges)
-{
-    return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privileges);
-}
-
 static char *
 bridge_path(ApiCall *call, const char *bridge)
 {

@@ -84,7 +84,7 @@ check_may_see(ApiCall *call, const SdnItem *item, GError **error)
 {
     g_autofree char *path = sdn_api_path(item);
 
-    return sdn_api_may_see(call, path) || sdn_api_denied(error, path, "SDN.Audit|SDN.Allocate");
+    return sdn_api_may_see(call, path) || api_denied(error, path, "SDN.Audit|SDN.Allocate");
 }
 
 JsonNode *
@@ -155,7 +155,7 @@ check_may_change(ApiCall *call, const SdnItem *item, GError **error)
 {
     g_autofree char *path = sdn_api_path(item);
 
-    return api_may(call, path, "SDN.Allocate") || sdn_api_denied(error, path, "SDN.Allocate");
+    return api_may(call, path, "SDN.Allocate") || api_denied(error, path, "SDN.Allocate");
 }
 
 /* The rows check the rights on zones and controllers. */
@@ -386,7 +386,7 @@ check_move(ApiCall *call, const SdnItem *item, const QSection *section, GError *
     }
     g_autofree char *path = g_strconcat("/sdn/zones/", after, NULL);
     if (after != NULL && !api_may(call, path, "SDN.Allocate")) {
-        return sdn_api_denied(error, path, "SDN.Allocate");
+        return api_denied(error, path, "SDN.Allocate");
     }
     return item->children->len == 0
            || api_blame(error, key, "cannot move vnet '%s' to another zone: it has subnets",
@@ -405,12 +405,8 @@ sdn_object_update(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *digest = sdn_store_digest(store, item->kind);
     QSection *section = q_section_config_find(store->sections[item->kind], item->id);
-    if (args->digest != NULL && strcmp(args->digest, digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
-        return NULL;
-    }
-    if (!delete_keys(call, item, section, args->delete, error)
+    if (!api_check_digest(args->digest, digest, error)
+        || !delete_keys(call, item, section, args->delete, error)
         || !set_values(item->kind, section, args, error)
         || (item->kind <= SDN_VNET && !check_move(call, item, section, error))) {
         return NULL;

@@ -20,4 +20,3 @@ const SdnItem *sdn_api_find(const SdnConfig *config, SdnKind kind, const char *i
 char *sdn_api_path(const SdnItem *item);
 
 [[nodiscard]] bool sdn_api_may_see(ApiCall *call, const char *path); /* SDN.Audit or SDN.Allocate */
-bool sdn_api_denied(GError **error, const char *path, const char *privileges); /* returns false */

@@ -1,6 +1,7 @@
 /* The chains of a VM's NIC. */
 #include "firewall/core/compile_priv.h"
 #include <string.h>
+#include "base/section_config.h"
 #include "firewall/core/names.h"
 #include "firewall/core/options.h"
 
@@ -221,7 +222,7 @@ ether_types(const FwFile *file)
     if (*list == '\0') {
         return NULL;
     }
-    g_auto(GStrv) words = fw_option_list(list);
+    g_auto(GStrv) words = q_split_list(list);
     GArray *types = g_array_new(FALSE, FALSE, sizeof(uint16_t));
     for (char **word = words; *word != NULL; word++) {
         uint16_t type;

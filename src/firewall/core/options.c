@@ -1,6 +1,7 @@
 #include "firewall/core/options.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/section_config.h"
 #include "base/text_lines.h"
 #include "firewall/core/file.h"
 #include "firewall/core/names.h"
@@ -54,7 +55,7 @@ is_log_level(const char *value)
 static bool
 are_helpers(const char *value)
 {
-    g_auto(GStrv) words = fw_option_list(value);
+    g_auto(GStrv) words = q_split_list(value);
     char **word = words;
 
     while (*word != NULL && fw_helper_find(*word) != NULL) {
@@ -66,7 +67,7 @@ are_helpers(const char *value)
 static bool
 are_ether_types(const char *value)
 {
-    g_auto(GStrv) words = fw_option_list(value);
+    g_auto(GStrv) words = q_split_list(value);
     char **word = words;
 
     while (*word != NULL && fw_ether_type_parse(*word, &(uint16_t){ 0 })) {
@@ -197,20 +198,6 @@ fw_option_find(FwFileKind file, const char *name)
     return q_key_find(tables[file], NULL, lower);
 }
 
-char **
-fw_option_list(const char *value)
-{
-    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
-    g_auto(GStrv) parts = g_strsplit_set(value, ",; \t", -1);
-
-    for (char **part = parts; *part != NULL; part++) {
-        if (**part != '\0') {
-            g_strv_builder_add(words, *part);
-        }
-    }
-    return g_strv_builder_end(words);
-}
-
 static QPropertyString *
 parse_rate_limit(const char *value, GError **error)
 {
@@ -306,7 +293,7 @@ void
 fw_options_settings(const FwFile *cluster, const FwFile *host, FwSettings *settings)
 {
     g_auto(GStrv) helpers =
-        fw_option_list(fw_option_text(host, FW_FILE_HOST, "nf_conntrack_helpers"));
+        q_split_list(fw_option_text(host, FW_FILE_HOST, "nf_conntrack_helpers"));
 
     for (char **name = helpers; *name != NULL; name++) {
         add_helper(settings->helpers, fw_helper_find(*name));

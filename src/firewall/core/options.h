@@ -15,8 +15,5 @@ int64_t fw_option_int(const FwFile *file, FwFileKind kind, const char *name);
 FwVerdict fw_option_policy(const FwFile *file, FwFileKind kind, const char *name);
 int fw_option_log_level(const FwFile *file, FwFileKind kind, const char *name);
 
-/** fw_option_list: Returns: (transfer full): the words of a list option */
-char **fw_option_list(const char *value);
-
 /** fw_options_settings: fills @settings, whose array `helpers` must exist */
 void fw_options_settings(const FwFile *cluster, const FwFile *host, FwSettings *settings);

@@ -44,15 +44,6 @@ add_sections(const HaSections *sections, CfsTxn *txn, GError **error)
 }
 
 bool
-ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error)
-{
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
-
-    return add_sections(sections, txn, error)
-           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
-}
-
-bool
 ha_make_folder(CfsClient *cfs, GError **error)
 {
     g_autoptr(GError) cause = NULL;
@@ -68,12 +59,6 @@ ha_make_folder(CfsClient *cfs, GError **error)
         return true;
     }
     return q_propagate_error(error, &cause);
-}
-
-bool
-ha_sections_write(const HaSections *sections, CfsClient *cfs, GError **error)
-{
-    return ha_make_folder(cfs, error) && ha_sections_commit(sections, cfs, error);
 }
 
 QSection *
@@ -263,7 +248,12 @@ ha_purge_rules(CfsClient *cfs, const char *sid, GError **error)
 {
     g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, error);
 
-    return rules != NULL && (!purge_rules(rules, sid) || ha_sections_write(rules, cfs, error));
+    if (rules == NULL || !purge_rules(rules, sid)) {
+        return rules != NULL;
+    }
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    return add_sections(rules, txn, error)
+           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
 HaStatus *

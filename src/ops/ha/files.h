@@ -22,14 +22,8 @@ void ha_sections_free(HaSections *sections);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSections, ha_sections_free)
 HaSections *ha_sections_read(CfsClient *cfs, const char *path, GError **error);
 
-/** ha_sections_commit: writes @sections on condition of the version read. */
-bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error) Q_MUST_CHECK;
-
 /** ha_make_folder: a cluster that never had a service has no folder ha/. */
 bool ha_make_folder(CfsClient *cfs, GError **error);
-
-/** ha_sections_write: Errors: as cfs_txn_commit() */
-bool ha_sections_write(const HaSections *sections, CfsClient *cfs, GError **error);
 
 /** ha_find_resource: the section of @sid in ha/resources.cfg. Errors: Q_ERROR_NOT_FOUND, with the
  * way in */
