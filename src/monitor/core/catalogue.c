@@ -7,6 +7,9 @@
 #define UNKNOWN "unknown"
 #define INFO "info"
 
+/* How long a finding lasts before its alert, where the manual states that. */
+enum { NODE_DOWN_S = 20, STORAGE_LOST_S = 30, LINK_DOWN_S = 30, OUT_OF_SYNC_S = 60 };
+
 const FindingRow finding_rows[FINDING_KINDS] = {
 #define ROW(id, ...) [FINDING_##id] = { __VA_ARGS__ },
 #include "monitor/core/catalogue_rows.h"

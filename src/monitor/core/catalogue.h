@@ -41,8 +41,8 @@ typedef struct {
     const char *command; /* (nullable): ends it. With {words vmid} or {commas vmid} it takes many */
     const char *run_on;  /* (nullable): the node on which the command has to run */
     const char *check;   /* (nullable): its name in the doctor's list, if not its kind */
-    /* (nullable): the facts whose change makes it another finding, besides its VM. By default those
-     * of the sentence, except for age and date. */
+    /* (nullable): the facts whose change makes it another finding, besides its VM. By default its
+     * case and those of the sentence, except for age and date. */
     const char *identity;
     const char *implied_by; /* (nullable): left out beside this kind for the same VM, or node */
     const char *hardware;   /* (nullable): what the lab lacks to cause or to end it */

@@ -14,7 +14,7 @@
 
 /* ------------------------------------------------------------------ membership */
 
-#define NODE_DOWN_ALERT { "node-down", "node/{node}/down", "Node '{node}' is no longer down", 20 }
+#define NODE_DOWN_ALERT { "node-down", "node/{node}/down", "Node '{node}' is no longer down", NODE_DOWN_S }
 
 ROW(NO_QUORUM, "quorum", FAULT, "Node '{node}' has no quorum: {reason}",
     "Bring the missing nodes back, or fix this node: pvecm status. If a majority is lost permanently: pvecm recover --lost NODES")
@@ -168,7 +168,7 @@ ROW(REPLICA_UNUSABLE, "replication/unusable", WARNING, "Replication job {job} ha
     "'pvesr copies {vmid}' lists the VM's other copies.")
 /* Operations on a VM leave sync for some seconds. */
 ROW(REPLICA_NOT_IN_SYNC, "replica-sync", WARNING, "VM {vmid} would lose writes in a failover: its replica is not in sync", JOB_STATUS,
-    .alert = { "replica-sync", "replica/{vmid}/sync", "The replica of VM {vmid} is in sync, or no longer synchronous", 60, "job-id={job}" })
+    .alert = { "replica-sync", "replica/{vmid}/sync", "The replica of VM {vmid} is in sync, or no longer synchronous", OUT_OF_SYNC_S, "job-id={job}" })
 ROW(REPLICA_TOO_OLD, "replica-age", WARNING, "VM {vmid} would lose more than max-loss allows in a failover: its newest replica is {age} old",
     "HA does not recover it from that replica without confirmation. Shorten the job's schedule. " JOB_STATUS,
     .alert = { "replica-age", "replica/{vmid}/", "The replica of VM {vmid} is no longer too old", 0, "job-id={job}" })
@@ -284,8 +284,6 @@ ROW(ZFS_DEGRADED, "zfs-degraded", FAULT, CONDITION, "Find the failed disk with z
     .alert = CONDITION_AFTER(0))
 ROW(NO_KVM, "no-kvm", WARNING, CONDITION, "Enable virtualization in the firmware, and load the module kvm_intel or kvm_amd.",
     .alert = CONDITION_AFTER(60))
-/* A cluster without any KVM is a test cluster, which needs no notification. */
-ROW(NO_KVM_ANYWHERE, "no-kvm/all", WARNING, CONDITION, "Enable virtualization in the firmware, and load the module kvm_intel or kvm_amd.")
 /* A new kernel has no module while DKMS compiles it. */
 ROW(ZFS_MODULE, "zfs-module", FAULT, "Node '{node}' will boot without its ZFS pools: {reason}", "On that node, {subject}.",
     .alert = HOST_ALERT(30 * 60))
@@ -311,7 +309,7 @@ ROW(JOB_LATE, "job-late", WARNING, "The background job '{name}' of {daemon} on n
 
 /* ------------------------------------------------------------------ storages */
 
-#define OFFLINE_ALERT { "storage", "storage/{node}/{storage}", "Storage '{storage}' is no longer offline on node '{node}'", 30, "storage={storage} medium={cause}" }
+#define OFFLINE_ALERT { "storage", "storage/{node}/{storage}", "Storage '{storage}' is no longer offline on node '{node}'", STORAGE_LOST_S, "storage={storage} medium={cause}" }
 #define SAME_SHARE "[{cause=mixed}Mount the same share on all its nodes, or limit it to those that have the share: pvesm set {storage} --nodes NODES]"
 #define NOT_SHARED "Storage '{storage}' is marked as shared, but nodes '{name}' and '{subject}' each have their own"
 
@@ -338,7 +336,7 @@ ROW(STORAGE_IS_SHARED, "storage-is-shared", WARNING,
 #define BLOCKED "The firewall blocks {name}[{cause=probe}, so HA does not notice if the VM hangs]: a new connection {subject} is stopped by {rule}"
 
 ROW(LINK_DOWN, "link-down", FAULT, "Corosync link {subject} of node '{node}' is down", "It does not reach {nodes}. " LINK_REMEDY,
-    .alert = LINK_ALERT(30))
+    .alert = LINK_ALERT(LINK_DOWN_S))
 ROW(LINK_FLAPS, "link-down/flapping", FAULT, "Corosync link {subject} of node '{node}' is flapping", LINK_REMEDY, .alert = LINK_ALERT(0))
 /* A further node depends on the link too. */
 ROW(SINGLE_LINK, "single-link", WARNING, "All HA VMs would be interrupted if one network fails: Corosync has only one link",

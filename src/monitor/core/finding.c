@@ -121,7 +121,9 @@ finding_facts_text(JsonObject *finding, const char *names, bool are_wanted)
 {
     GString *text = g_string_new(q_json_string(finding, "kind", ""));
 
-    g_string_append_printf(text, "/%s", q_json_string(finding, "case", ""));
+    if (q_is_word_of(names, "case") == are_wanted) {
+        g_string_append_printf(text, "/%s", q_json_string(finding, "case", ""));
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(facts); i++) {
         JsonNode *fact = json_object_get_member(finding, facts[i].name);
 
@@ -144,6 +146,7 @@ finding_identity(JsonObject *finding)
         g_string_append(names, row != nullptr ? row->identity : "node reason");
         return finding_facts_text(finding, names->str, true);
     }
+    g_string_append(names, "case ");
     for (const char *end = row->sentence; (end = strchr(end + 1, '}')) != nullptr;) {
         const char *start = end;
 

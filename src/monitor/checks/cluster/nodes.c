@@ -6,7 +6,7 @@
 #include "sys/service.h"
 
 static FindingKind
-kind_of(Survey *survey, const NodeCondition *condition, bool any_kvm)
+kind_of(Survey *survey, const NodeCondition *condition)
 {
     const QSection *storage =
         condition->kind == NODE_STORAGE_SPACE
@@ -19,9 +19,7 @@ kind_of(Survey *survey, const NodeCondition *condition, bool any_kvm)
     if (condition->kind == NODE_CANNOT_WRITE && disk_stall_is_cause(condition->text)) {
         return FINDING_DISK_STALLS;
     }
-    return condition->kind == NODE_NO_KVM && !any_kvm
-               ? FINDING_NO_KVM_ANYWHERE
-               : finding_kind(finding_row_named(node_condition_type(condition->kind)->name));
+    return finding_kind(finding_row_named(node_condition_type(condition->kind)->name));
 }
 
 static void
@@ -58,8 +56,12 @@ check_nodes(Survey *survey)
         }
         for (guint i = 0; i < conditions->len; i++) {
             const NodeCondition *condition = conditions->pdata[i];
-            FindingKind kind = kind_of(survey, condition, any_kvm);
+            FindingKind kind = kind_of(survey, condition);
 
+            /* A cluster without any KVM is a test cluster, which needs no alert. */
+            if (kind == FINDING_NO_KVM && !any_kvm && survey->reported != nullptr) {
+                continue;
+            }
             /* All nodes see a shared storage; it is reported once. */
             if (kind != FINDING_SHARED_STORAGE_SPACE
                 || g_hash_table_add(shared, condition->subject)) {

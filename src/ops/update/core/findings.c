@@ -15,7 +15,7 @@ key_of(JsonObject *finding)
         finding_facts_text(finding,
                            json_object_has_member(finding, "vmid")
                                ? "vmid"
-                               : "node nodes storage job domain bridge daemon file name subject",
+                               : "case node nodes storage job domain bridge daemon file name subject",
                            true);
 
     return g_strconcat(q_json_string(finding, "severity", ""), " ", facts, nullptr);
