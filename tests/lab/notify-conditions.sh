@@ -25,7 +25,7 @@ on node1 qm create 101 --memory 32 --args -no-such-option && on node1 ha-manager
 lab server kill nfs
 lab link down node2 1 > /dev/null
 reported ha-error begin; ok "ha-error begins"
-is "$(first ha-error begin '[.severity, .fields.vmid, .message]')" '?"error","101",*ha-manager set vm:101 --state disabled*' "and names the command"
+is "$(first ha-error begin '[.severity, .fields.vmid, .message]')" '?"error","101",*ha-manager recover vm:101*' "and names the command"
 reported replica-age begin; ok "replica-age begins"
 same "$(first replica-age begin '[.severity, .fields.vmid, .fields."job-id"]')" '["warning","100","100-0"]' "with its VM and job"
 [ "$(metric 'quorate_replica_age_seconds{id="qemu/100",node="node3"}')" -gt "$(metric 'quorate_replica_max_loss_seconds{id="qemu/100"}')" ]
@@ -64,7 +64,7 @@ fi
 held_before=$(received "$(is_of ha-held begin)" length) # an overloaded machine can cost node3 its lease
 lab power off node3
 within 120 has_received "$(is_of ha-held begin)" $((held_before + 1)); ok "ha-held begins"
-is "$(first ha-held begin '[.fields.vmid, .message]')" '?"102",*tied*ha-manager explain vm:102*' "with the reason"
+is "$(first ha-held begin '[.fields.vmid, .message]')" '?"102",*ha-manager rules set*tied --disable 1*' "with the reason"
 same "$(metric 'quorate_ha_recovery_held{id="qemu/102"}')|$(metric 'pve_up{id="qemu/102"}')" "1|" "the metrics agree, and leave out what is unknown"
 export_has 'any(.id == "node/node2") and all(.id != "node/node3")'; ok "the export leaves out an unreachable node"
 
@@ -72,6 +72,8 @@ export_has 'any(.id == "node/node2") and all(.id != "node/node3")'; ok "the expo
 lab partition node1 node2
 within 120 has_received "$(is_of quorum begin)" 2; ok "each partition reports that it has no quorum"
 is "$(scrape node2 "$token" | grep '^pve_up{id="cluster/')" "* 0" "/metrics responds without quorum"
+# A message is sent again if its node is reset before it has stored the result.
+within 30 on node1 grep -rq '"sent":{"hook"' /var/lib/quorate/notify/spool
 lab power reset node1
 lab heal
 lab power on node3
