@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { CITATIONS, guideAddress, HELP, helpTopic } from '../../ui/src/core/help.ts';
+import { guideAddress, HELP, helpTopic } from '../../ui/src/core/help.ts';
+import { FINDING_GUIDES } from '../../ui/src/core/safety.ts';
 
 /* The manual in the build directory, and everything that points into it. */
 const root = join(process.env.UI ?? 'ui', '..');
@@ -45,9 +46,9 @@ test('links, anchors and pictures of the manual exist, and nothing is loaded fro
     assert.deepEqual(broken, []);
 });
 
-test('the pages and anchors in ui/src/core/help.ts exist', () => {
+test('the pages and anchors that the console links to exist', () => {
     assert.deepEqual(
-        Object.entries({ ...HELP, ...CITATIONS })
+        Object.entries({ ...HELP, ...FINDING_GUIDES })
             .filter(([, topic]) => !exists(guideAddress(topic)))
             .map((row) => row.join(': ')),
         [],
@@ -73,35 +74,22 @@ test('the longest match of a route chooses the topic', () => {
     assert.equal(helpTopic('guest', 'no-such-tab'), HELP.guest);
 });
 
-test('each message that refers to the guide has a row in CITATIONS', () => {
-    const messages = filesIn(join(root, 'src'), /\.c$/).flatMap((name) =>
-        matches(read(root, 'src', name).replace(/"\s+"/g, ''), /"([^"\n]* guide\b[^"\n]*)"/g),
-    );
-    const cited = Object.keys(CITATIONS);
+test('the headings and files that messages refer to exist', () => {
+    const messages = filesIn(join(root, 'src'), /\.[ch]$/)
+        .map((name) => read(root, 'src', name).replace(/"\s+"/g, ''))
+        .join();
+    const headings = matches(messages, /'([^'"\n]+)' in the guide\b/g);
+    assert.ok(headings.includes('Link mode'));
     assert.deepEqual(
-        messages.filter((text) => !text.startsWith('The guide is in ') && !cited.some((words) => text.includes(words))),
+        headings.filter((heading) => ![...pages.values()].some((html) => html.includes(`">${heading}</h`))),
         [],
-        'no row',
+        'no such heading',
     );
     assert.deepEqual(
-        cited.filter((words) => !messages.some((text) => text.includes(words))),
-        [],
-        'no message',
-    );
-    assert.deepEqual(
-        matches(messages.join(), /\/usr\/share\/doc\/quorate\/([\w/-]+\.md)/g).filter(
+        matches(messages, /\/usr\/share\/doc\/quorate\/([\w/-]+\.md)/g).filter(
             (name) => !existsSync(join(root, 'docs', name)),
         ),
         [],
         'no such file',
     );
-});
-
-test('a message that quotes a heading links to that heading', () => {
-    const wrong = Object.entries(CITATIONS).filter(([words, topic]) => {
-        const heading = /'(.*)'/.exec(words)?.[1];
-        const [page, anchor] = guideAddress(topic).split('#');
-        return heading !== undefined && !pages.get(page!)?.includes(` id="${anchor}">${heading}</h`);
-    });
-    assert.deepEqual(wrong, []);
 });

@@ -38,7 +38,7 @@ test('every sentence is there in German, and nothing else', () => {
 
 test('no sentence is translated in two files', () => {
     const keys = files
-        .filter((name) => /^words\/de(?!-manager|-events)/.test(name))
+        .filter((name) => /^words\/de(?!-manager|-events|-findings)/.test(name))
         .flatMap((name) => readFileSync(join(source, name), 'utf8').match(/^ {4}('.*?'|".*?"|\w+):/gm) ?? []);
     assert.deepEqual(
         keys.filter((key, n) => keys.indexOf(key) !== n),
@@ -72,8 +72,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 
 test('what is retold of the manager is what its source says', () => {
     const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/admission_statements', 'insight/statement', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
-    const findings = ['checks', 'checks_node', 'doctor', 'doctor_confinement', 'doctor_files', 'doctor_waits', 'host_conditions', 'planned_work', ...['advice', 'backups', 'check', 'delivery', 'reports', 'vms'].map((name) => `verdict/${name}`)].map((name) => `monitor/${name}.c`);
-    const code = [...files, ...findings, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
+    const code = [...files, 'monitor/checks/cluster/host_conditions.c', 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()
         .replace(/"\s+"/g, '');
@@ -91,22 +90,10 @@ test('sentences within sentences are retold, names and what is not known stay', 
     const cases = {
         'it runs on offline': 'er läuft auf offline',
         "chosen despite: rule 'a.b' prefers node2": "gewählt, trotz: Regel 'a.b' bevorzugt node2",
-        'VM 102 would not restart if node1 fails: its disk is only on that node':
-            'VM 102 würde nicht neu starten, wenn node1 ausfällt: ihre Platte liegt nur auf diesem Knoten',
+        'if node1 fails, it does not run: its rules leave no node':
+            'wenn node1 ausfällt, läuft er nicht: seine Regeln lassen keinen Knoten übrig',
         'this and that, or $1': 'this and that, or $1',
         '': '',
     };
     for (const [english, german] of Object.entries(cases)) assert.equal(retell(english), german);
-});
-
-test('every kind of consequence has a sentence in the console, and a row in the guide', () => {
-    const read = (name: string) => readFileSync(join(source, '../..', name), 'utf8');
-    const table = read('src/preflight/consequence.c');
-    const kinds = [...table.matchAll(/^ {4}\{ "([a-z-]+)", +"(?:fault|warning|info)"/gm)].map(([, kind]) => kind!);
-    const [sentences, guide] = [read('ui/src/parts/preflight.tsx'), read('docs/guide/preflight.md')];
-    assert.ok(kinds.includes('quorum-lost'));
-    assert.deepEqual(
-        kinds.filter((kind) => !new RegExp(`^ {4}'?${kind}'?: later`, 'm').test(sentences) || !guide.includes(`\`${kind}\``)),
-        [],
-    );
 });

@@ -99,9 +99,10 @@ function dropAnnounced(answer: { warning?: unknown }): void {
 async function success(response: Response) {
     const answer = await response.json();
     dropAnnounced(answer);
-    const statements = (answer.statements ?? []) as Statement[];
     const lines = typeof answer.warning === 'string' ? (answer.warning as string).split('\n') : [];
-    const text = lines.filter((line) => !statements.some((one) => line.startsWith(one.text))).join('\n');
+    const byLine = new Map(((answer.statements ?? []) as Statement[]).map((one) => [one.warning, one]));
+    const statements = lines.flatMap((line) => byLine.get(line) ?? []);
+    const text = lines.filter((line) => !byLine.has(line)).join('\n');
     if (text !== '' || statements.length > 0) caution.value = { text, statements, at: clusterTime() };
     return answer;
 }

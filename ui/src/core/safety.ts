@@ -6,12 +6,23 @@ export type Level = 'ok' | 'warn' | 'bad' | 'unknown';
 /** A finding or a prediction as data, with its English sentence: see docs/guide/verdict.md. */
 export interface Statement {
     kind: string;
+    /** which of the kind's rows in the catalogue it has */
+    case?: string;
     severity: 'fault' | 'warning' | 'unknown' | 'info';
     text: string;
     command?: string;
+    'run-on'?: string;
     remedy?: string;
+    /** the remedy is not the catalogue's */
+    'own-remedy'?: number;
+    /** the clause of the remedy that leads up to the command */
+    'lead-in'?: string;
+    /** of one that comes with an action: its line in the response's warning */
+    warning?: string;
     node?: string;
     vmid?: number;
+    vmids?: number[];
+    storage?: string;
     cause?: string;
     /** the clause of the text that gives the cause */
     reason?: string;
@@ -23,14 +34,24 @@ export interface Finding extends Statement {
     /** findings of this kind that were left out after it */
     more?: number;
     accepted?: { reason: string; user: string; time: number };
+    /** of a group: the findings that differ from this one only in their VM or node */
+    same?: { count: number; ids: string[]; vmids?: number[]; nodes?: string[] };
+}
+
+/** The node failures that the cluster survives. */
+export interface Survival {
+    failures: number;
+    'only-ha': number;
 }
 
 /** GET /cluster/verdict */
 export interface ServerVerdict {
     level: 'safe' | 'at-risk' | 'trouble' | 'unknown';
-    promise?: string;
+    survives?: Survival;
     accepted: number;
     findings: Finding[];
+    /** absent in the response of an older release */
+    groups?: Finding[];
 }
 
 export interface Cause {
@@ -41,7 +62,7 @@ export interface Cause {
     /** route of the page where it is fixed */
     to: string;
     finding?: Finding;
-    /** findings of the same kind that this one stands for, itself included */
+    /** the findings that this one stands for, itself included */
     count: number;
 }
 
@@ -63,7 +84,7 @@ export interface Verdict {
     level: Level;
     causes: Cause[];
     accepted: number;
-    promise?: string;
+    survives?: Survival;
 }
 
 const LEVELS = { fault: 'bad', warning: 'warn', unknown: 'unknown', info: 'ok' } as const;
@@ -83,7 +104,19 @@ const PAGES: [RegExp, string][] = [
     [/^replica/, '/dc/replication'],
 ];
 
-export function pageOf({ kind, vmid, node }: Statement): string {
+/** The topics of the guide that the remedies of these rows of the catalogue refer to. */
+export const FINDING_GUIDES: Record<string, string> = {
+    'replica-discard': 'synchronous-replication#discards',
+    'no-notification': 'notifications',
+    'no-fence-notification': 'notifications',
+    'link-mode': 'network-faults#link-mode',
+    watchdog: 'fencing',
+    'watchdog/without-ha': 'fencing',
+    'version/too-old': 'upgrade#older-nodes',
+};
+
+export function pageOf({ kind, vmid, node, same }: Finding): string {
+    if (same?.vmids) return PAGES.find(([kinds]) => kinds.test(kind))?.[1] ?? '/dc/guests';
     if (vmid !== undefined && !/backup-job/.test(kind)) {
         if (/^replica/.test(kind)) return `/guest/${vmid}/replication`;
         if (/backup/.test(kind)) return `/guest/${vmid}/backups`;
@@ -92,27 +125,34 @@ export function pageOf({ kind, vmid, node }: Statement): string {
     return PAGES.find(([kinds]) => kinds.test(kind))?.[1] ?? (node ? `/node/${node}` : '/dc/cluster');
 }
 
-export const countOf = (findings: readonly Finding[]) => findings.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
+export const groupsOf = (server?: ServerVerdict) => server?.groups ?? server?.findings ?? [];
+export const idsOf = ({ id, same }: Finding) => [id ?? [], same?.ids ?? []].flat();
+export const vmidsOf = ({ vmid, same }: Finding) => [vmid ?? [], same?.vmids ?? []].flat();
+export const countOf = (groups: readonly Finding[]) =>
+    groups.reduce((sum, { more = 0, same }) => sum + 1 + more + (same?.count ?? 0), 0);
 
-/** Open findings of one kind and severity are one cause. */
-function causesOf(findings: readonly Finding[]): Cause[] {
-    const causes = new Map<string, Cause>();
-    for (const finding of findings.filter(({ accepted }) => !accepted)) {
-        const { kind, severity, text } = finding;
-        const key = `${kind} ${severity}`;
-        const cause = causes.get(key) ?? {
-            level: LEVELS[severity],
-            text,
+/** "101-129", "140" */
+export function vmidRanges(vmids: readonly number[]): string[] {
+    const ranges: [first: number, last: number][] = [];
+    for (const vmid of vmids.toSorted((a, b) => a - b)) {
+        const range = ranges.at(-1);
+        if (range && vmid <= range[1] + 1) range[1] = vmid;
+        else ranges.push([vmid, vmid]);
+    }
+    return ranges.map(([first, last]) => (last > first ? `${first}-${last}` : String(first)));
+}
+
+const causesOf = (groups: readonly Finding[]): Cause[] =>
+    groups
+        .filter(({ accepted }) => !accepted)
+        .map((finding) => ({
+            level: LEVELS[finding.severity],
+            text: finding.text,
             values: {},
             to: pageOf(finding),
             finding,
-            count: 0,
-        };
-        cause.count += countOf([finding]);
-        causes.set(key, cause);
-    }
-    return [...causes.values()];
-}
+            count: countOf([finding]),
+        }));
 
 type Add = (level: Level, text: string, to: string, values?: Cause['values'], count?: number) => void;
 
@@ -143,13 +183,13 @@ export function judge(facts: Facts): Verdict {
     else if (staleFor !== undefined)
         add('unknown', later('This verdict is {age} old: no newer one has arrived'), '/', { age: duration(staleFor) });
     addOwnFacts(facts, add);
-    const causes = [...own, ...causesOf(server?.findings ?? [])];
+    const causes = [...own, ...causesOf(groupsOf(server))];
     causes.sort((a, b) => LIST_ORDER.indexOf(a.level) - LIST_ORDER.indexOf(b.level));
     const levels = [SERVER_LEVELS[server?.level ?? 'unknown'], ...own.map((cause) => cause.level)];
     return {
         level: WORST_FIRST.find((level) => levels.includes(level))!,
         causes,
         accepted: server?.accepted ?? 0,
-        promise: own.length === 0 ? server?.promise : undefined,
+        survives: own.length === 0 ? server?.survives : undefined,
     };
 }

@@ -3,7 +3,7 @@ import { ApiError, attempt, call, changesMade, clusterTime, loginNeeded, may, se
 import { applyRows, type StreamEvent } from '../core/events.ts';
 import type { LinkEnd } from '../core/links.ts';
 import { isGuest, type Resource } from '../core/resource.ts';
-import { judge, type ServerVerdict, type Statement, type Verdict } from '../core/safety.ts';
+import { judge, type ServerVerdict, type Statement, type Survival, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
 import { newestFirst } from '../core/upid.ts';
 import { asked, liveness, startStream } from './stream.ts';
@@ -46,6 +46,10 @@ export interface Loss {
 }
 export interface Safety {
     summary: string;
+    /** the facts of the summary */
+    survives?: Survival;
+    statement?: Statement;
+    quorate: number;
     one: {
         ok: number;
         losses: Loss[];

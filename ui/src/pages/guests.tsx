@@ -97,12 +97,15 @@ const columns = computed((): Column<Resource>[] => [
 
 /* ------------------------------------------------------------------ many at once */
 
-function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resource[], clear: () => void): void {
+type BulkAction = 'start' | 'shutdown' | 'migrate' | 'protect' | 'replicate';
+
+export function bulk(what: BulkAction, chosen: Resource[], clear?: () => void): void {
+    const action = what === 'replicate' ? 'protect' : what;
     const start = async (title: string, fitting: Resource[], params: Record<string, unknown> = {}) => {
         if (fitting.length === 0) return; /* an empty list would mean all VMs */
         const vms = fitting.map((guest) => String(guest.vmid));
-        const upid = String(await call(`POST /cluster/bulk-action/guest/${what}`, { vms, ...params }));
-        clear();
+        const upid = String(await call(`POST /cluster/bulk-action/guest/${action}`, { vms, ...params }));
+        clear?.();
         openDialog(() => <BulkRun title={title} chosen={fitting} upid={upid} />);
     };
     const running = chosen.filter((guest) => guest.status === 'running');
@@ -130,7 +133,7 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
             ? chosen.filter((guest) => guest.status !== 'running' && !guest.template)
             : what === 'shutdown'
               ? running
-              : chosen.filter((guest) => !guest.hastate && !guest.template);
+              : chosen.filter((guest) => (what === 'replicate' || !guest.hastate) && !guest.template);
     const texts = {
         start: [t('Start'), t('Starts {n} {n:VM|VMs}.', { n: fitting.length })],
         shutdown: [t('Shutdown'), t('Shuts {n} {n:VM|VMs} down.', { n: fitting.length })],
@@ -138,8 +141,9 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
             t('Protect by HA'),
             t('Puts {n} {n:VM|VMs} under HA, and replicates local disks.', { n: fitting.length }),
         ],
+        replicate: [t('Replicate'), t('Replicates the local disks of {n} {n:VM|VMs}.', { n: fitting.length })],
     }[what];
-    const options = { start: {}, shutdown: { 'force-stop': false }, protect: { replicate: true } }[what];
+    const options = what === 'start' ? {} : what === 'shutdown' ? { 'force-stop': false } : { replicate: true };
     openForm({
         title: texts[0]!,
         intro: texts[1] + others(fitting),

@@ -1,6 +1,6 @@
 import { call } from '../api/call.ts';
 import { compare, dateTime, duration, wordFilter } from '../core/text.ts';
-import { armed, guestOfSid, guests, ha, safety, verdict, type HaRow } from '../live/store.ts';
+import { armed, guestOfSid, guests, ha, safety, verdict, type HaRow, type Safety } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -8,8 +8,9 @@ import { openMenu, type Action } from '../parts/menu.tsx';
 import { Card, Filter, typedFilter } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
-import { said, t } from '../words/words.ts';
+import { said, sentenceOf, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
+import { promiseText } from './findings.tsx';
 import { addResource, editResource, relocate } from './ha-forms.tsx';
 import { protect } from './protect.tsx';
 import { openMigrate } from './migrate.tsx';
@@ -82,6 +83,12 @@ export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_le
           : lease === 'free'
             ? t('none')
             : t('expired');
+
+function summaryText({ summary, survives, statement, quorate }: Safety): string {
+    if (survives) return promiseText(survives);
+    if (statement) return sentenceOf(statement);
+    return quorate ? summary : t('No VM would restart: the cluster has no quorum');
+}
 
 /** The manager's line; the time in it only where it is old. */
 export const statusText = ({ status, timestamp }: HaRow) =>
@@ -188,7 +195,7 @@ export function HaStatus() {
             {safety.value && (
                 <p class={`banner ${!promised ? 'warn' : verdict.value.level === 'bad' ? 'info' : 'ok'}`}>
                     <Icon name={promised ? 'shield' : 'warn'} />
-                    {said(safety.value.summary)}
+                    {summaryText(safety.value)}
                 </p>
             )}
             <Doings />

@@ -21,7 +21,7 @@ import type { Statement } from '../core/safety.ts';
 import { Card, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
-import { said, t } from '../words/words.ts';
+import { reasonOf, said, t } from '../words/words.ts';
 import { consequences } from './what-if.tsx';
 import { Doings } from './doings.tsx';
 import { Verdict } from './findings.tsx';
@@ -79,7 +79,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const doubt = running.length > bare ? recoveryDoubt(node) : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
-        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.statement.reason!) }),
+        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: reasonOf(down.statement) }),
         overcommits && t('memory would be overcommitted'),
         doubt !== undefined && t('not certain: {why}', { why: said(doubt) }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),

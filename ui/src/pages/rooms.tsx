@@ -1,21 +1,12 @@
 import { call } from '../api/call.ts';
 import { nodeState } from '../core/resource.ts';
+import type { Statement } from '../core/safety.ts';
 import { armed, guests, nodes, onlineNodes, quorate, sidText } from '../live/store.ts';
 import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { said, t } from '../words/words.ts';
+import { sentenceOf, t } from '../words/words.ts';
 
 /* The failure domains on the overview. A cluster without labels shows nothing. */
-
-interface Statement {
-    kind: string;
-    text: string;
-    vmid?: number;
-    cause?: string;
-    reason?: string;
-    storage?: string;
-    node?: string;
-}
 
 interface Domain {
     domain: string;
@@ -32,28 +23,6 @@ interface Domain {
 const POLL_MS = 15_000;
 const SHOWN = 3;
 
-/** A finding of a domain, without the domain's name: its row has that. */
-function sentence({ kind, text, vmid, cause, reason, node }: Statement): string {
-    switch (kind) {
-        case 'domain-votes':
-            return cause === 'no-witness'
-                ? t('All HA VMs would stop: it holds half of the votes, and there is no witness.')
-                : t('All HA VMs would stop: it holds most of the votes.');
-        case 'domain-quorum':
-            return t('All HA VMs would stop: votes of the other domains are missing.');
-        case 'domain-no-replica':
-            return t('VM {vmid} would not restart: it has no replica outside this domain.', { vmid });
-        case 'domain-vm-down':
-            return t('VM {vmid} would not restart: {why}.', { vmid, why: said(reason ?? '') });
-        case 'domain-overcommit':
-            return t('The memory of {node} would be overcommitted.', { node });
-        case 'domain-suspends':
-            return t('The other HA VMs would be suspended while they wait for the witness.');
-        default:
-            return text;
-    }
-}
-
 function Forecast({ domain, isStale }: { domain: Domain; isStale: boolean }) {
     const { findings, restarts, seconds, online, 'outside-ha': outside = [] } = domain;
     if (isStale) return <State of="unknown" text={t('unknown')} />;
@@ -63,7 +32,7 @@ function Forecast({ domain, isStale }: { domain: Domain; isStale: boolean }) {
         <>
             {findings.slice(0, SHOWN).map((finding) => (
                 <div key={finding.text}>
-                    <State of="warn" text={sentence(finding)} />
+                    <State of="warn" text={sentenceOf(finding)} />
                 </div>
             ))}
             {findings.length > SHOWN && <div>{t('{n} more', { n: findings.length - SHOWN })}</div>}
@@ -155,12 +124,9 @@ export function Rooms() {
                     </section>
                 )}
             </div>
-            {data.findings.map(({ storage }) => (
-                <p key={storage} class="plan">
-                    <State
-                        of="unknown"
-                        text={t('It is unknown in which domain the shared storage "{storage}" stands.', { storage })}
-                    />
+            {data.findings.map((finding) => (
+                <p key={finding.storage} class="plan">
+                    <State of="unknown" text={sentenceOf(finding)} />
                 </p>
             ))}
         </Card>

@@ -5,7 +5,7 @@ import { ApiError, caution } from '../api/call.ts';
 import type { Statement } from '../core/safety.ts';
 import { clock, later } from '../core/text.ts';
 import { quorate } from '../live/store.ts';
-import { said, t } from '../words/words.ts';
+import { said, sentenceOf, t } from '../words/words.ts';
 import { Icon, type IconName } from './icon.tsx';
 
 /* ------------------------------------------------------------------ buttons */
@@ -103,7 +103,7 @@ export function Caution({ fix }: { fix?: (of: Statement, onChosen: () => void) =
             <ul class="findings">
                 {statements.map((statement) => (
                     <li key={statement.text}>
-                        <div>{said(statement.text)}</div>
+                        <div>{sentenceOf(statement)}</div>
                         {fix?.(statement, close)}
                     </li>
                 ))}

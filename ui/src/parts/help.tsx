@@ -1,4 +1,4 @@
-import { CITATIONS, guideAddress, helpTopic } from '../core/help.ts';
+import { guideAddress, helpTopic } from '../core/help.ts';
 import { path } from '../live/route.ts';
 import { t } from '../words/words.ts';
 import { Icon } from './icon.tsx';
@@ -18,21 +18,5 @@ export function Help({ base, tab }: { base: string; tab?: string }) {
             <Icon name="unknown" />
             <span>{t('Help')}</span>
         </a>
-    );
-}
-
-/** A daemon's message, with its reference to the guide as a link. */
-export function WithGuideLink({ text = '' }: { text?: string }) {
-    const words = Object.keys(CITATIONS).find((one) => text.includes(one));
-    if (words === undefined) return <>{text}</>;
-    const start = text.indexOf(words);
-    return (
-        <>
-            {text.slice(0, start)}
-            <a href={guideAddress(CITATIONS[words]!)} target="_blank">
-                <u>{words}</u>
-            </a>
-            {text.slice(start + words.length)}
-        </>
     );
 }

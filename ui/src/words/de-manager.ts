@@ -1,12 +1,10 @@
 import type { Sayings } from '../core/retell.ts';
 import { deEvents } from './de-events.ts';
 import { dePreflightReasons } from './de-preflight.ts';
-import { deStatements } from './de-verdict.ts';
 
 /** German for what the HA manager says. tests/ui/words.test.ts finds what it no longer says. */
 export const deManager: Sayings = {
     ...deEvents,
-    ...deStatements,
     ...dePreflightReasons,
     /* The plan of Protect. */
     'create replication job %s to %s': 'Replikationsauftrag %1 nach %2 anlegen',
@@ -289,6 +287,9 @@ export const deManager: Sayings = {
         'auf keinem übrigen Knoten arbeitet quorate-crmd, also wird keiner Master',
     'it is frozen until the LRM of its node runs again': 'er ist eingefroren, bis der LRM seines Knotens wieder läuft',
     /* Whether any node may fail. */
+    'too few votes would remain for quorum': 'es blieben zu wenige Stimmen für das Quorum',
+    'KVM is not available, so VMs run in slow emulation': 'KVM fehlt, VMs laufen daher langsam emuliert',
+    'HA is disarmed': 'HA ist entschärft',
     'the VMs on %s would have %s of %s GiB': 'die VMs auf %1 hätten %2 von %3 GiB',
     'its disks are only on that node': 'seine Platten liegen allein dort',
     'no permitted node has its storages': 'kein Knoten, auf den er darf, hat seine Speicher',

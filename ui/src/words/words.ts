@@ -1,5 +1,7 @@
 import { signal } from '@preact/signals';
 import { reteller } from '../core/retell.ts';
+import type { Statement } from '../core/safety.ts';
+import { wording } from '../core/wording.ts';
 
 /**
  * Sentences are written in English where they are used: t('Node {name} is down', { name }). A catalogue
@@ -30,11 +32,23 @@ const retell = signal((text: string) => text);
 /** A sentence of the HA manager, as far as it is known in this language. */
 export const said = (text: string) => retell.value(text);
 
+const findings = signal(wording());
+/** A finding's sentence, its remedy, and the clause of the sentence that gives the cause. */
+export const sentenceOf = (finding: Statement) => findings.value.text(finding);
+export const remedyOf = (finding: Statement) => findings.value.remedy(finding);
+export const reasonOf = (finding: Statement) => findings.value.reason(finding);
+
 export async function setLanguage(name: string): Promise<void> {
     const known = name in LANGUAGES ? name : 'en';
-    const [own, managers] = known === 'de' ? await Promise.all([import('./de.ts'), import('./de-manager.ts')]) : [];
+    const [own, managers, rows] =
+        known === 'de'
+            ? await Promise.all([import('./de.ts'), import('./de-manager.ts'), import('./de-findings.ts')])
+            : [];
     catalogue.value = own?.de ?? {};
     retell.value = reteller(managers?.deManager ?? {});
+    findings.value = wording(
+        rows && { rows: rows.deFindings, causes: rows.deCauses, clause: said, and: 'und', or: 'oder' },
+    );
     language.value = known;
     document.documentElement.lang = known;
 }
