@@ -65,3 +65,25 @@ journey('a failed download of the package lists is shown', async (it) => {
     await inspect(it, 'package-lists');
     on('node1', 'umount', '/etc/apt', '/var/lib/apt', '/var/cache/apt');
 });
+
+journey('the events of a VM and the summary, also in German', async (it) => {
+    await it.keyboard.press('Escape');
+    await go(it, '/guest/100/tasks');
+    await it.getByRole('row', { name: /Revision \d+: nodes\/node1\/qemu-server\/100.conf/ }).first().waitFor();
+    const events = it.getByRole('region', { name: 'Events' });
+    await events.getByRole('button', { name: 'Create 100' }).waitFor();
+    assert.equal(await events.getByText('datacenter.cfg').count(), 0);
+    await inspect(it, 'vm-events');
+    await go(it, '/dc/summary?since=1h');
+    await it.getByText('No outage is recorded in this period.').waitFor();
+    await it.getByRole('region', { name: 'Backups' }).getByText('0 / 1').waitFor();
+    await inspect(it, 'summary');
+    await it.getByRole('link', { name: 'Failed tasks: 1' }).click();
+    await events.getByText(/cannot download all package lists/).waitFor();
+    assert.equal(await events.getByText('Create 100').count(), 0);
+    await it.evaluate(() => localStorage.setItem('quorate-language', 'de'));
+    await it.reload();
+    await it.getByRole('button', { name: 'Nur Probleme' }).click();
+    await it.getByRole('row', { name: /Konfiguration.*datacenter\.cfg/ }).first().waitFor();
+    await inspect(it, 'events-de');
+});

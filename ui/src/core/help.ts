@@ -28,6 +28,8 @@ export const HELP: Record<string, string> = {
     'dc/options': '../reference/files',
     'dc/updates': 'updates',
     'dc/shutdown': 'shutdown',
+    'dc/summary': 'events#get-a-summary-of-the-night',
+    'dc/events': 'events#list-the-events',
     'dc/tasks': 'troubleshooting',
     'dc/changes': 'history',
     'dc/log': 'access#see-who-did-something',
@@ -43,7 +45,7 @@ export const HELP: Record<string, string> = {
     'guest/replication': 'replication',
     'guest/firewall': 'firewall',
     'guest/ha': 'ha',
-    'guest/tasks': 'troubleshooting',
+    'guest/tasks': 'events#list-the-events',
     'guest/changes': 'history',
     'guest/permissions': 'access',
 

@@ -28,6 +28,8 @@ import { ClusterLogPage, ClusterTasks } from './tasks.tsx';
 import { Timeline } from './timeline.tsx';
 import { WhatIf } from './what-if.tsx';
 
+const Events = lazy(async () => (await import('./activity.tsx')).Events);
+const Summary = lazy(async () => (await import('./activity.tsx')).Summary);
 const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
 const ConfigHistory = lazy(async () => (await import('./config-history.tsx')).ConfigHistory);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
@@ -235,6 +237,12 @@ function Options() {
                                 placeholder: t('none'),
                             },
                             { name: 'email_from', label: t('Email sender address') },
+                            {
+                                name: 'summary-schedule',
+                                label: t('Schedule of the summary'),
+                                help: 'mon..fri 07:00',
+                                placeholder: t('none'),
+                            },
                             { name: 'registered-tags', label: t('Registered tags') },
                             {
                                 name: 'consent-text',
@@ -319,6 +327,8 @@ const menu = (part: string | undefined) => [
     {
         title: t('Activity'),
         tabs: [
+            { id: 'summary', title: t('Summary'), render: () => <Summary /> },
+            { id: 'events', title: t('Events'), render: () => <Events /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
             { id: 'changes', title: t('Change History'), render: () => <ConfigHistory /> },
             { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },

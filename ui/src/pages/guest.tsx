@@ -22,8 +22,8 @@ import { CloudInit, GuestOptions } from './options.tsx';
 import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
 import { Snapshots } from './snapshots.tsx';
-import { TaskHistory } from './tasks.tsx';
 
+const Events = lazy(async () => (await import('./activity.tsx')).Events);
 const ConfigHistory = lazy(async () => (await import('./config-history.tsx')).ConfigHistory);
 const Backups = lazy(async () => (await import('./backups.tsx')).Backups);
 
@@ -330,7 +330,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                 { id: 'replication', title: t('Replication'), render: () => <Replication guest={vmid} /> },
                 firewallTab(guest.node, vmid),
                 { id: 'ha', title: t('HA'), render: () => <GuestHa guest={guest} /> },
-                { id: 'tasks', title: t('Task History'), render: () => <TaskHistory node={guest.node!} vmid={vmid} /> },
+                { id: 'tasks', title: t('Events'), render: () => <Events vmid={vmid} /> },
                 { id: 'changes', title: t('Change History'), render: () => <ConfigHistory vmid={vmid} /> },
                 { id: 'permissions', title: t('Permissions'), render: () => <PermissionsOn path={`/vms/${vmid}`} /> },
             ]}

@@ -89,14 +89,12 @@ export const ClusterTasks = () => (
     <FilteredTasks all={tasks.value} note={t('Recent tasks of all nodes; older ones are at each node.')} />
 );
 
-/** All that a node has on record, or what was done with one guest. */
-export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
+/** All that a node has on record. */
+export function TaskHistory({ node }: { node: string }) {
     const latest = tasks.value[0]?.upid + String(tasks.value[0]?.endtime);
     const list = useLoad(
-        async () =>
-            (await ask('GET /nodes/{node}/tasks', { node, limit: 500, source: 'all', ...(vmid ? { vmid } : {}) }))
-                .data as Task[],
-        [node, vmid, latest],
+        async () => (await ask('GET /nodes/{node}/tasks', { node, limit: 500, source: 'all' })).data as Task[],
+        [node, latest],
     );
     return <Show of={list}>{(rows) => <FilteredTasks all={rows} />}</Show>;
 }

@@ -1,3 +1,4 @@
+import { deActivity } from './de-activity.ts';
 import { deAdmin } from './de-admin.ts';
 import { deFirewall } from './de-firewall.ts';
 import { deHelp } from './de-help.ts';
@@ -16,6 +17,7 @@ import { deVerdict } from './de-verdict.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
+    ...deActivity,
     ...deAdmin,
     ...deVerdict,
     ...deFirewall,
