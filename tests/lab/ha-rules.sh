@@ -72,9 +72,37 @@ on node1 sh -c 'mkdir -p "${0%/*}"; printf "#!/bin/sh\n%s\n" "$1" > "$0"; chmod 
     guest_create_idle node1 103 --net0 virtio,bridge=vmbr7 --hookscript shared:snippets/bridge --start 1 > /dev/null &&
     on node1 ha-manager add 103 2> /dev/null && within 60 ha_has_started node1 103
 ok "a VM's bridge comes from its hook script"
+guest_create_idle node1 104 --start 1 > /dev/null; ok "a VM runs outside HA"
+since=@$(date +%s)
 lab power off node1
 within 60 guest_runs_on 102 node3; ok "with one lost, the third node is better than none"
 within 60 guest_runs_on 103 node2 node3; ok "a VM is recovered on a node where only its hook script creates its bridge"
 caught_up node2
 is "$(on node2 ha-manager explain 102)" "*node2*apart*" "and explain says what is wrong with the preferred one"
 is "$(lab history --overlaps)" "" "nothing ever ran twice"
+
+# --- pvecm events and pvecm summary report that failure
+hit() { on node2 pvecm summary --since "$since" --output-format json | jq -c ".outages[] | select(.node == \"node1\") | .vms[] | select(.vmid == $1) | $2"; }
+has_event() { on node2 pvecm events --since "$since" --output-format json "${@:2}" | holds "any(.events[]; $1)"; }
+soon 60 '\["restarted",0,true]' "the summary has the downtime of an HA VM" hit 102 '[.outcome, .lost, .downtime > 0]'
+same "$(hit 104 .outcome)" '"offline"' "and names the VM outside HA"
+is "$(on node2 pvecm events --since 90m 2>&1 > /dev/null)" "*node1*offline*" "the events name the node whose records are missing"
+within 60 has_event '.source == "finding" and .type == "node-down"' --vmid 104; ok "that VM's events have the failure of its node"
+lab power on node1 && within 120 node_has_booted node1 && caught_up node1 && on node1 qm start 104 2> /dev/null
+soon 60 '\["restarted",0,true]' "the summary remembers it after the node's return" hit 104 '[.outcome, .lost, .downtime > 0]'
+events=$(on node3 pvecm events --since 12h --vmid 103 --output-format json)
+holds '.events | (map(.time) | . == sort) and all(.source == "finding" or .vmid == 103) and ["config", "ha", "task"] - map(.source) == []
+    and (map(select(.source == "task") | .node) | unique | length) > 1' <<< "$events"
+ok "the events of a VM come from all its nodes, by time"
+is "$(refused pvecm events --since 12x; refused pvecm events --node node9)" "*since: expected*no such cluster node*" "bad values are refused"
+
+on node2 pveum user add eve@pve && on node2 pveum acl modify /vms/103 --users eve@pve --roles PVEVMUser
+secret=$(on node2 pveum user token add eve@pve own --privsep 0 --output-format json | jq -r .value)
+on node2 curl -ks -H "Authorization: PVEAPIToken=eve@pve!own=$secret" https://localhost:8006/api2/json/cluster/activity |
+    holds '.data.events | length > 0 and all(.source == "config" and all(.files[]; endswith("/103.conf")))'
+ok "the user of one VM sees only its changes"
+
+summaries() { on node2 pvesh get /cluster/notifications/history --output-format json | jq 'map(select(.type == "summary")) | length'; }
+is "$(refused pvesh set /cluster/options --summary-schedule 25:00)" "*summary-schedule*" "a bad schedule is refused"
+on node1 pvesh set /cluster/options --summary-schedule "$(date -u -d '1 minute ago' '+%H:%M UTC')"
+soon 60 1 "the summary is sent when it is due" summaries

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "activity/views/events.h"
 #include "activity/views/outages.h"
+#include "activity/views/records.h"
 #include "activity/views/summary.h"
 #include "activity/views/text.h"
 #include "notify/core/ledger.h"
