@@ -180,6 +180,7 @@ lab heal
 guest_create_idle node1 103 --scsi1 local:0.01,format=raw > /dev/null
 on node1 ha-manager add vm:103 2> /dev/null
 within 90 ha_has_started node1 103
+since=@$(date +%s)
 lab power off node1
 within 90 guest_runs_on 100 node2 node3; ok "a VM fails over"
 shows_soon shared-storage.md 'service vm:100' '' on node2 ha-manager status
@@ -195,3 +196,7 @@ shows_soon preflight.md 'will lose quorum' '' on node2 pvecm preflight reboot no
 lab partition node2 node3
 shows_soon outages.md 'ha-suspended' '' on node3 qm status 101
 lab heal
+
+lab power on node1 && within 120 node_has_booted node1 && within 90 lab_is_whole
+shows_soon events.md 'Failed tasks' '' on node2 pvecm summary --since "$since"
+shows events.md 'SOURCE' '' on node2 pvecm events --since "$since" --vmid 100
