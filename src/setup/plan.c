@@ -182,8 +182,9 @@ plan_cluster(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
     plan_link(plan, options, facts);
     g_autofree char *action =
         creates ? g_strdup_printf("create the cluster '%s'", options->create)
-                : g_strdup_printf("join the cluster of %.*s", (int)strcspn(options->join, "#"),
-                                  options->join);
+                : g_strdup_printf("join the cluster of %.*s%s", (int)strcspn(options->join, "#"),
+                                  options->join,
+                                  options->replace ? " in the place of its dead member," : "");
     plan->steps[SETUP_STEP_CLUSTER] =
         g_strconcat(action, " with link 0 on ", facts->address.text,
                     facts->link1.text != NULL ? " and link 1 on " : "", facts->link1.text, NULL);

@@ -8,7 +8,7 @@ typedef struct {
     char *create, *join, *address, *link1, *storage, *raidlevel;
     char *failure_domain;
     char **zfs;
-    bool bridge, pin_nics, wipe, accept_virtual, yes, dry_run;
+    bool replace, bridge, pin_nics, wipe, accept_virtual, yes, dry_run;
 } SetupOptions;
 
 typedef struct {

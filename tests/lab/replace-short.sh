@@ -7,6 +7,7 @@ lab_up 3
 conf() { on node1 sed /config_version/d /etc/pve/corosync.conf; }
 key() { on "$1" cksum /etc/corosync/authkey; }
 join() { on node3 pvecm add --token "$token" --link0 10.77.0.3 --link1 10.77.1.3 "$@" 2>&1; echo "exit $?"; }
+setup() { on node3 pvecm setup --join "$token" --bridge 0 --yes 1 "$@" 2>&1; echo "exit $?"; }
 image=/var/lib/vz/images/100/vm-100-disk-0.raw
 
 guest_create_idle node3 100 --virtio0 local:0.01,format=raw > /dev/null && on node3 qemu-io -f raw -c 'write -q -P 1 0 1M' $image
@@ -17,6 +18,8 @@ lab power off node3 && lab reinstall node3 && lab power on node3 && within 120 o
 ok "node3 is installed again" || exit
 soon 60 "*use --replace 1*exit [!0]*" "a plain join is refused" join
 soon 60 "*can be replaced*exit 0" "the replacement has a dry run" join --replace 1 --dry-run 1
+is "$(setup --dry-run 1)" "*use --replace 1*exit [!0]*" "setup gives the same advice"
+is "$(setup --dry-run 1 --replace 1)" "*in the place of its dead member*exit 0" "and has that option"
 same "$(key node1)" "$old_key" "which keeps the keys"
 is "$(join --replace 1)" "*successfully added*replaced: Corosync's key*exit 0" "the host takes the old place" || exit
 isnt "$(key node1) $(key node2) $(key node3)" "*$old_key*" "and no node accepts the old host's key"

@@ -50,6 +50,8 @@ setup_method_run(ApiCall *call, const void *options, GError **error)
 static const ApiParam setup_params[] = {
     OPTION(create, API_STRING, .doc = "Create a cluster of this name."),
     OPTION(join, API_STRING, .secret = true, .doc = "Join a cluster with this token, from 'pvecm setup' or 'pvecm token' on a member."),
+    OPTION(replace, API_BOOLEAN, .def = "0", .requires = "join",
+           .doc = "Take the place of the dead member of the same name, with its ID, votes, VMs, rules and jobs."),
     OPTION(zfs, API_LIST, .doc = "Unused disks for a ZFS pool, separated by commas."),
     OPTION(storage, API_STORAGE, .def = "local-zfs", .max_length = 100, .doc = "Name of the pool and ID of its storage."),
     OPTION(raidlevel, API_ENUM, .requires = "zfs", API_VALUES("single", "mirror", "raid10", "raidz", "raidz2", "raidz3"),

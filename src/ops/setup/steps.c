@@ -95,6 +95,7 @@ setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
                                .token = setup->token.secret,
                                .link = (char **)links,
                                .votes = 1,
+                               .replace = setup->options.replace,
                                .dry_run = dry_run,
                                .storage_cfg = &setup->storage_cfg };
 
