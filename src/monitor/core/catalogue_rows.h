@@ -24,7 +24,7 @@ ROW(NODE_DOWN, "node-down", FAULT, "Node {node} is down",
 ROW(NODE_UNREACHABLE, "node-down/no-quorum", FAULT, "Node {node} is unreachable from this node",
     "It may be down, or run with the majority. Check it and the cluster network.", .alert = NODE_DOWN_ALERT)
 ROW(REPLACED_HOST, "replaced-host", FAULT, "Another host has replaced this one, so Corosync stays stopped here",
-    "Reinstall this host, or join it again with 'pvecm add --replace 1 --force 1'.")
+    "Reinstall this host, or join it again, with a token of 'pvecm token' and its --link options: pvecm add --token TOKEN LINKS --replace 1 --force 1")
 ROW(JOIN_INTERRUPTED, "interrupted-membership-change", FAULT, "'pvecm add' was interrupted on node '{node}'",
     "Repeat it on that node, or undo it.", "pvecm add --abort", "{node}")
 ROW(LEAVE_INTERRUPTED, "interrupted-membership-change/leave", FAULT, "'pvecm leave' was interrupted on node '{node}'",
@@ -263,6 +263,7 @@ ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification
 #define CANNOT_WRITE_REMEDY \
     "Free space on the node's system disk, or migrate its VMs away and repair the disk. The kernel log (dmesg) shows disk errors."
 #define STORAGE_SPACE_REMEDY "Remove unused volumes or snapshots, move disks to another storage, or enlarge the storage."
+#define ZFS_KERNEL "a kernel of its own with the ZFS module"
 #define HOST_ALERT(after_s) { "node-condition", "host/{node}/{kind}/{digest}", "The condition {kind} of node '{node}' has ended", after_s, "condition={kind}" }
 
 ROW(CANNOT_WRITE, "cannot-write", FAULT, "Node '{node}' cannot write: {reason}", CANNOT_WRITE_REMEDY, .alert = CONDITION_AFTER(0))
@@ -283,16 +284,16 @@ ROW(PORT, "port", FAULT, CONDITION, "Bring the bridge up with ifup. quorate-netd
 ROW(ZFS_DEGRADED, "zfs-degraded", FAULT, CONDITION, "Find the failed disk with zpool status, and replace it with zpool replace.",
     .alert = CONDITION_AFTER(0))
 ROW(NO_KVM, "no-kvm", WARNING, CONDITION, "Enable virtualization in the firmware, and load the module kvm_intel or kvm_amd.",
-    .alert = CONDITION_AFTER(60))
+    .hardware = "KVM", .alert = CONDITION_AFTER(60))
 /* A new kernel has no module while DKMS compiles it. */
 ROW(ZFS_MODULE, "zfs-module", FAULT, "Node '{node}' will boot without its ZFS pools: {reason}", "On that node, {subject}.",
-    .alert = HOST_ALERT(30 * 60))
+    .hardware = ZFS_KERNEL, .alert = HOST_ALERT(30 * 60))
 ROW(ZFS_HEADERS, "zfs-headers", WARNING, "Node '{node}' may lose its ZFS pools after an update: {reason}", "On that node, {subject}.",
-    .flags = ALLOWS_UPDATE)
+    .hardware = ZFS_KERNEL, .flags = ALLOWS_UPDATE)
 ROW(ZFS_ENCRYPTED_SEND, "zfs-encrypted-send", WARNING,
     "Node '{node}' has OpenZFS {name}, which could damage snapshots on the encrypted storage '{storage}' if it sent them, so replication "
     "and migration copy its disks without their snapshots",
-    "Upgrade that node to Debian 13, or to OpenZFS 2.2.8, 2.3.3 or later, and reboot it.", .flags = ALLOWS_UPDATE)
+    "Upgrade that node to Debian 13, or to OpenZFS 2.2.8, 2.3.3 or later, and reboot it.", .hardware = ZFS_KERNEL, .flags = ALLOWS_UPDATE)
 ROW(BRIDGE_PORT, "bridge-port", FAULT,
     "Node '{node}' has no NIC '{name}', which [its bridge '{bridge}' needs|has one of its addresses][: its new name is probably '{subject}']",
     "On that node, [replace {name} with {subject} in /etc/network/interfaces or the files that it sources, and reboot. 'pvecm setup --pin-nics 1' "
@@ -438,9 +439,9 @@ ROW(REALM_UNVERIFIED, "unverified-realm", WARNING,
     "Realm '{name}' does not verify its server's certificate: another host can pose as the server and get the passwords of its users", CAPATH,
     "pveum realm modify {name} --verify 1 --check-connection 1")
 ROW(MIGRATION_UNENCRYPTED, "unencrypted", WARNING, "Migration is unencrypted: the network can read the memory and disks of VMs",
-    "Unless the network is trusted, remove type=insecure from the cluster option migration, and delete the option migration_unsecure.")
+    "Unless the network is trusted, encrypt it.", "pvesh set /cluster/options --delete migration.type,migration_unsecure")
 ROW(REPLICATION_UNENCRYPTED, "unencrypted/replication", WARNING, "Replication is unencrypted: the network can read the disks of VMs",
-    "Unless the network is trusted, remove type=insecure from the cluster option replication.")
+    "Unless the network is trusted, encrypt it.", "pvesh set /cluster/options --delete replication.type")
 
 /* ------------------------------------------------------------------ files and records */
 

@@ -81,7 +81,12 @@ test_wording(gconstpointer path)
         append_template(text, "command", row->command);
         append_template(text, "run on", row->run_on);
         append_template(text, "check", row->check);
+        append_template(text, "hardware", row->hardware);
         append_template(text, "alert", row->alert.type);
+        if (row->alert.after_s + row->alert.quiet_s > 0) {
+            g_string_append_printf(text, "  delay    %d\n",
+                                   row->alert.after_s + row->alert.quiet_s);
+        }
         append_template(text, "key", row->alert.key);
         append_template(text, "fields", row->alert.fields);
         append_template(text, "ended", row->alert.ended);
