@@ -13,26 +13,7 @@ here() { on node2 sh -c 'cat /etc/pve/mark; ls -A /etc/corosync; ls /var/lib/quo
 kill_at() { # STEP [options]
     kill_pvecm_at "$1" add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 --link1 10.77.1.2 "${@:2}"
 }
-kill_pvecm_at() { # STEP WORDS…
-    on node2 python3 -c '
-import fcntl, json, os, signal, sys
-folder = os.open("/var/lib/quorate", os.O_RDONLY)
-join = os.fork()
-if join == 0:
-    os.kill(os.getpid(), signal.SIGSTOP)
-    os.execvp(sys.argv[2], sys.argv[2:])
-fcntl.fcntl(folder, fcntl.F_SETOWN, join)
-fcntl.fcntl(folder, fcntl.F_SETSIG, signal.SIGSTOP)
-fcntl.fcntl(folder, fcntl.F_NOTIFY, fcntl.DN_RENAME | fcntl.DN_MULTISHOT)
-record = "/var/lib/quorate/join.json"
-while os.WIFSTOPPED(os.waitpid(join, os.WUNTRACED)[1]):
-    if os.path.exists(record) and json.load(open(record))["step"] == sys.argv[1]:
-        os.kill(join, signal.SIGKILL)
-        os.waitpid(join, 0)
-        sys.exit(0)
-    os.kill(join, signal.SIGCONT)
-sys.exit(1)' "$1" pvecm "${@:2}" > /dev/null
-}
+kill_pvecm_at() { on node2 python3 "$(realpath "$(dirname "$0")")/kill-pvecm-at.py" "$@" > /dev/null; } # STEP WORDS…
 
 on node2 sh -c 'echo old > /etc/pve/mark'
 on node1 pvecm create lab --link0 10.77.0.1 --link1 10.77.1.1 > /dev/null 2>&1

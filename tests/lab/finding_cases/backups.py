@@ -1,0 +1,125 @@
+"""Findings about backups and notifications."""
+from finding_proof import *
+
+
+def backup_job(vms, options):
+    job = f"job{vms[0]}"
+    on("node1", f"pvesh create /cluster/backup --id {job} --vmid {','.join(map(str, vms))} {options}")
+    undo("node1", f"pvesh delete /cluster/backup/{job}")
+    return job
+
+
+def restic_storage(name):
+    needs("restic")
+    on("node1", f"pvesm add restic {name} --repository /mnt/shared/{name} --password secret-enough")
+    undo("node1", f"pvesm remove {name}")
+
+
+@case("new", "no-backup-job", "no-backup")
+def first_backup():
+    vm = idle_vm("node1")
+    see("no-backup-job", vmid=vm).fix()
+    see("no-backup", vmid=vm).fix()
+
+
+@case("new", "no-config-backup", "config-not-backed-up")
+def first_config_backup():
+    for node in NODES:
+        on(node, "mount -t tmpfs backups /var/backups")  # which is the machine's
+    see("no-config-backup").fix()
+    see("config-not-backed-up").fix()
+
+
+@case("vms", "config-backup")
+def failing_config_backup():
+    on("node1", "pvesh create /cluster/backup --id settings --schedule '*:*:0/10' --config-dir /var/lib/vz/settings/missing")
+    undo("node1", "pvesh delete /cluster/backup/settings")
+    found = see("config-backup", job="settings")
+    on("node1", "pvesh set /cluster/backup/settings --config-dir /mnt/shared")
+    found.ends()
+
+
+@case("vms", "backup-overdue", "no-backup/overdue")
+def missed_run():
+    old, new = idle_vm("node1"), idle_vm("node1")
+    on("node1", f"vzdump {old} --storage local")
+    once = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + 15))
+    backup_job([old, new], f"--storage local --script /bin/false --schedule '{once}'")
+    for found in (see("backup-overdue", vmid=old), see("no-backup/overdue", vmid=new)):
+        found.run_named("pvesh get")
+        found.fix()
+
+
+@case("vms", "backup-on-same-node", "backup-without-disks", "backup-storage-disabled")
+def weak_backups():
+    dir_storage("offsite", "/mnt/shared/offsite", "--shared 1 --content backup")
+    vm = idle_vm("node1", disk="local:0.004,format=raw")
+    job = backup_job([vm], "--storage local --schedule yearly")
+    on("node1", f"vzdump {vm} --storage local")
+    found = see("backup-on-same-node", vmid=vm)
+    on("node1", f"pvesh set /cluster/backup/{job} --storage offsite; vzdump {vm} --storage offsite")
+    found.ends()
+    disk = f"qm set {vm} --virtio0 local:{vm}/vm-{vm}-disk-0.raw"
+    on("node1", f"{disk},backup=0")
+    found = see("backup-without-disks", vmid=vm)
+    on("node1", f"{disk},backup=1; vzdump {vm} --storage offsite")
+    found.ends()
+    on("node1", "pvesm set offsite --disable 1")
+    see("backup-storage-disabled", vmid=vm).fix()
+
+
+@case("vms", "backup-password", "backup-damaged", "backup-unverified")
+def damaged_repository():
+    restic_storage("vault")
+    see("backup-password", storage="vault").fix()
+    vm = idle_vm("node1", disk="shared:0.004,format=raw")
+    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=2 conv=notrunc; vzdump {vm} --storage vault
+        pack=$(ls -S /mnt/shared/vault/*-vm-{vm}-*/data/*/* | head -n 1); echo damage | dd of=$pack bs=1 seek=4096 conv=notrunc
+        ! pvesm verify vault --full 1""")
+    see("backup-damaged", vmid=vm).fix()
+    path = "/etc/pve/priv/restic/vault.json"
+    write("node1", path, json.dumps(json.loads(on("node1", f"cat {path}")) | {"verified": int(time.time()) - 4 * 86400}))
+    see("backup-unverified", storage="vault").fix()
+
+
+@case("vms", "vm-locked/live-restore")
+def interrupted_live_restore():
+    restic_storage("origin")
+    original = idle_vm("node1", disk="shared:0.004,format=raw")
+    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{original}/vm-{original}-disk-0.raw bs=1M count=3 conv=notrunc
+        vzdump {original} --storage origin""")
+    vm = new_vmid()
+    on("node1", f"qmrestore $(pvesm list origin | grep -o '^origin:[^ ]*') {vm} --live-restore 1 --bwlimit 64 > /dev/null 2>&1 &")
+    until("node1", f"qm monitor {vm} 'info block-jobs' | grep mirror")
+    on("node1", f"kill -KILL $(cat /run/qemu-server/{vm}.pid)")
+    eventually(see("vm-locked/live-restore", vmid=vm).run().ends)
+
+
+@case("alone", "backup-program")
+def restic_is_missing():
+    restic_storage("vault")
+    on("node2", "mount --bind /dev/null $(type -p restic)")
+    found = see("backup-program", storage="vault")
+    on("node2", "umount /usr/bin/restic")
+    found.ends(without_command="the hosts have no package mirror")
+
+
+@case("new", "no-notification", "notification", "no-fence-notification")
+def targets():
+    test = "pvesh create /cluster/notifications/targets/broken/test"
+    found = see("no-notification")
+    add_webhook("broken")
+    undo("node1", "pvesh delete /cluster/notifications/endpoints/webhook/broken")
+    on("node1", test)
+    found.ends(without_command="the hosts have no mail server")
+    ha_vm("node1")
+    found = see("no-fence-notification")
+    on("node1", "pvesh create /cluster/notifications/matchers --name fences --target broken")
+    undo("node1", "pvesh delete /cluster/notifications/matchers/fences")
+    found.ends()
+    outage = Path(os.environ["RECEIVED"]).with_name("broken")
+    outage.touch()
+    on("node1", f"! {test}")
+    found = see("notification", name="broken")
+    outage.unlink()
+    found.fix()

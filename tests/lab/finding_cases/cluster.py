@@ -1,0 +1,201 @@
+"""Findings that concern all of HA, and failures of daemons."""
+from finding_proof import *
+
+
+def stopped(node, daemon):
+    on(node, f"systemctl stop {daemon}")
+    undo(node, f"systemctl start {daemon}")
+
+
+def hang(node, daemon):
+    lab("daemon", "stop", node, daemon)
+    undo_lab("daemon", "start", node, daemon)
+
+
+def label(*domains):
+    for node, domain in zip(NODES, domains, strict=True):
+        on("node1", f"pvesh set /nodes/{node}/config --failure-domain {domain}")
+        undo("node1", f"pvesh set /nodes/{node}/config --delete failure-domain")
+
+
+def restarted(*findings):
+    """The remedy of a daemon that does not report."""
+    node, daemon = findings[0]["node"], findings[0]["daemon"]
+    findings[0].run_named("systemctl status", node)
+    on(node, f"systemctl start {daemon}")
+    for found in findings:
+        found.ends()
+
+
+@case("alone", "no-plan", "watchdog/without-ha")
+def before_first_resource():
+    stopped("node2", "quorate-crmd")
+    restarted(see("no-plan"))
+    on("node3", "mount --bind /dev/null /run/lab/watchdog")
+    found = see("watchdog/without-ha", node="node3")
+    on("node3", "umount /run/lab/watchdog")
+    found.ends()
+
+
+@case("alone", "service", "recovery", "domains-unknown")
+def stopped_daemons():
+    ha_vm("node1")
+    stopped("node2", "quorate-netd")
+    found = see("service", daemon="quorate-netd")
+    found.run_named("systemctl status")
+    found.fix()
+    label("a", "b", "c")
+    stopped("node2", "quorate-crmd")
+    restarted(see("recovery"), see("domains-unknown"))
+
+
+@case("alone", "stale-report/ha", "node-not-ready", "watchdog")
+def unready_node():
+    ha_vm("node1")
+    hang("node3", "crmd")
+    stale, unready = see("stale-report/ha", node="node3"), see("node-not-ready", node="node3")
+    stale.run_named("systemctl status", "node3")
+    lab("daemon", "start", "node3", "crmd")
+    stale.ends()
+    unready.ends()
+    on("node3", "mount --bind /dev/null /run/lab/watchdog")
+    found = see("watchdog", node="node3")
+    on("node3", "umount /run/lab/watchdog")
+    found.ends()
+
+
+@case("alone", "stale-report/disks", "stale-report/checks", "conversion-pending")
+def stopped_schedulers():
+    for node in NODES:
+        stopped(node, "quorate-schedd")
+    on("node1", "touch /etc/pve/priv/conversion")
+    disks = see("stale-report/disks", node="node3")
+    pending, checks = see("conversion-pending"), see("stale-report/checks", node="node3")
+    for node in ("node1", "node2"):
+        on(node, "systemctl start quorate-schedd")
+    restarted(disks, checks, pending)
+
+
+@case("alone", "disarmed", "vm-stays-down/disarmed", "ha-held/command")
+def disarmed():
+    vm = ha_vm("node1")
+    waiting = idle_vm("node1")
+    on("node1", f"ha-manager add {waiting} --state stopped; ha-manager crm-command disarm-ha freeze")
+    undo("node1", "ha-manager crm-command arm-ha")
+    cluster, prediction = see("disarmed"), see("vm-stays-down/disarmed", vmid=vm)
+    on("node1", f"ha-manager set {waiting} --state started")
+    held = see("ha-held/command", vmid=waiting)
+    cluster.fix()
+    prediction.ends()
+    held.ends()
+
+
+@case("alone", "maintenance", "ha-waiting/maintenance")
+def maintenance():
+    vm = ha_vm("node1", disk="local:0.004")
+    on("node1", "ha-manager crm-command node-maintenance enable node1")
+    undo("node1", "ha-manager crm-command node-maintenance disable node1")
+    staying = see("ha-waiting/maintenance", vmid=vm)
+    staying.run_named("ha-manager explain")
+    see("maintenance", node="node1").fix()
+    staying.ends()
+
+
+@case("alone", "ha-waiting/frozen")
+def stopped_lrm():
+    vm = ha_vm("node1")
+    stopped("node1", "quorate-lrmd")
+    see("ha-waiting/frozen", vmid=vm).fix()
+
+
+@case("alone", "rolling-update")
+def failed_update():
+    undo("node1", "pvecm rolling-update-cancel; ha-manager crm-command node-maintenance disable node3")
+    on("node1", "! pvecm rolling-update --nodes node3 --command 'test -e /run/repaired'")
+    found = see("rolling-update", node="node3")
+    on("node3", "touch /run/repaired")
+    found.fix()
+
+
+@case("alone", "overcommit", "domain-overcommit")
+def large_vms():
+    """A VM without a guest uses none of its memory."""
+    label("a", "b", "c")
+    memory_mib = get("node1", "/nodes/node1/status")["memory"]["total"] * 6 // 10 >> 20
+    vms = [ha_vm(node, f"--memory {memory_mib}") for node in NODES]
+    findings = see("overcommit"), see("domain-overcommit")
+    for vm in vms[1:]:
+        on("node1", f"ha-manager set {vm} --state stopped")
+    for found in findings:
+        found.ends()
+
+
+@case("alone", "domain-votes", "domain-no-replica", "domain-no-replica/no-ha", "domain-storage-unknown", "domain-vm-down")
+def rooms():
+    label("a", "a", "b")
+    protected, other = ha_vm("node1", disk="local:0.004"), idle_vm("node1", disk="local:0.004")
+    for vm in (protected, other):
+        replicate(vm)
+    see("domain-no-replica", vmid=protected).fix()
+    see("domain-no-replica/no-ha", vmid=other).fix()
+    shared = ha_vm("node3")
+    storage, votes = see("domain-storage-unknown", storage="shared"), see("domain-votes", domain="a")
+    on("node1", "pvesh set /nodes/node2/config --failure-domain c")
+    votes.ends()
+    # The verdict leaves this one out, because the VM does not survive the loss of its node either.
+    on("node1", f"ha-manager rules add node-affinity tie --resources vm:{shared} --nodes node3 --strict 1")
+    found = see("domain-vm-down", view="pvesh get /cluster/failure-domains", vmid=shared)
+    found.run_named("ha-manager what-if")
+    on("node1", "ha-manager rules remove tie")
+    found.ends()
+    on("node3", f"qm disk move {shared} virtio0 local --delete 1; ha-manager protect {shared}")
+    storage.ends()
+
+
+@case("alone", "firewall", "firewall/optional", "foreign-firewall", "foreign-output")
+def firewalls():
+    idle_vm("node3", "--net0 virtio,bridge=vmbr0,firewall=1", start=True)
+    undo("node1", "rm /etc/pve/firewall/cluster.fw")
+    on("node1", """pvesh set /cluster/firewall/options --enable 1 --confirm 1
+        pvesh create /cluster/firewall/rules --type in --action DROP --proto tcp --dest 10.77.0.3 --dport 8006 --enable 1 --confirm 1""")
+    found = see("firewall")
+    found.run_named("pvesh")
+    found.ends()
+    on("node1", f"""pvesm add iscsidirect san --portal {RECEIVER} --target iqn.2026-01.test.quorate:san --nodes node3 --disable 1; pvesm set san --disable 0
+        pvesh create /cluster/firewall/rules --type out --action DROP --proto tcp --dport 3260 --enable 1 --confirm 1""")
+    undo("node1", "pvesm remove san")
+    found = see("firewall/optional")
+    found.run_named("pvesh")
+    found.ends()
+    undo("node3", "iptables-nft -P FORWARD ACCEPT; nft delete table inet egress")
+    on("node3", """iptables-nft -P FORWARD DROP
+        nft 'add table inet egress; add chain inet egress out { type filter hook output priority 0; }
+             add rule inet egress out ct state established,related accept; add rule inet egress out meta l4proto { tcp, udp } accept
+             add rule inet egress out oifname "vmbr0" drop'""")
+    for found in (see("foreign-firewall", node="node3"), see("foreign-output", node="node3")):
+        found.fix()
+
+
+@case("alone", "keys/damaged", "keys/unfinished", "keys")
+def keys():
+    write("node1", "/etc/pve/priv/key-rotation.json", "{")
+    see("keys/damaged").fix()
+    on("node1", """pvecm rotate-keys > /dev/null 2>&1 &
+        timeout 60 sh -c 'until [ -e /etc/corosync/authkey.next ]; do sleep 0.01; done'; kill -KILL $(pgrep -P $!) $!""")
+    see("keys/unfinished").fix()
+    # The rotation that follows a removal needs the API of each node.
+    on("node1", "pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9")
+    stopped("node3", "quorate-apid")
+    on("node1", "pvecm delnode node9 || true")
+    found = see("keys")
+    on("node3", "systemctl start quorate-apid")
+    eventually(found.run).ends()
+
+
+@case("alone", "stale-report")
+def hung_filesystem():
+    hang("node3", "cfsd")
+    found = see("stale-report", node="node3")
+    found.run_named("systemctl status", "node3")
+    lab("daemon", "start", "node3", "cfsd")
+    found.ends()

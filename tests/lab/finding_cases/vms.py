@@ -1,0 +1,208 @@
+"""Findings about one VM: HA, locks, disks and confinement."""
+from finding_proof import *
+
+IMAGES = "/var/lib/vz/images"
+
+
+@case("vms", "vm-unprotected", "vm-unprotected/ignored", "ha-probe")
+def unprotected():
+    vm = idle_vm("node1", start=True)
+    see("vm-unprotected", vmid=vm).fix()
+    on("node1", f"ha-manager set {vm} --state ignored")
+    see("vm-unprotected/ignored", vmid=vm).fix()
+    on("node1", f"ha-manager set {vm} --probe agent,grace=0,interval=2,timeout=1")
+    see("ha-probe", vmid=vm).fix()
+
+
+@case("vms", "vm-stays-down/protect")
+def local_disk():
+    see("vm-stays-down/protect", vmid=ha_vm("node1", disk="local:0.004")).fix()
+
+
+@case("vms", "vm-stays-down")
+def strict_rule():
+    vm = ha_vm("node1")
+    on("node1", f"ha-manager rules add node-affinity tie{vm} --resources vm:{vm} --nodes node1 --strict 1")
+    found = see("vm-stays-down", vmid=vm, cause="rules")
+    expect(f"tie{vm}" in found.run_named("ha-manager explain"), "the command does not name the rule")
+    on("node1", f"ha-manager rules remove tie{vm}")
+    found.ends()
+
+
+@case("vms", "ha-error", "vm-stays-down/error")
+def failing_start():
+    vm = idle_vm("node1", "--args -no-such-option")
+    on("node1", f"ha-manager add {vm} --max_restart 0 --max_relocate 0")
+    error, prediction = see("ha-error", vmid=vm), see("vm-stays-down/error", vmid=vm)
+    on("node1", f"qm set {vm} {IDLE}")
+    error.fix()
+    prediction.ends()
+
+
+@case("vms", "ha-waiting")
+def start_waits_for_lock():
+    vm = idle_vm("node1")
+    on("node1", f"ha-manager add {vm} --state stopped; qm set {vm} --lock backup; ha-manager set {vm} --state started")
+    see("ha-waiting", vmid=vm, cause="lock").fix()
+
+
+def leave_lock(vm, lock):
+    """As a task that has failed leaves it."""
+    on("node1", f"qm set {vm} --args -no-such-option; ! qm start {vm}; qm set {vm} {IDLE}; qm set {vm} --lock {lock}")
+
+
+@case("vms", "vm-locked")
+def locked():
+    vm = idle_vm("node1")
+    leave_lock(vm, "backup")
+    see("vm-locked", vmid=vm).fix()
+
+
+@case("vms", "vm-locked/rollback")
+def locked_in_rollback():
+    vm = idle_vm("node1", disk="local:0.004,format=qcow2")
+    on("node1", f"qm snapshot {vm} first")
+    leave_lock(vm, "rollback")
+    see("vm-locked/rollback", vmid=vm).fix(SNAPSHOT="first")
+
+
+@case("vms", "vm-unfinished")
+def failed_cleanup():
+    vm = idle_vm("node1", disk="shared:0.02,format=raw", start=True)
+    undo("node1", f"chattr -i {IMAGES}/{vm}")
+    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=16 conv=notrunc
+        qm disk move {vm} virtio0 local --format raw --bwlimit 64 > /dev/null 2>&1 &""")
+    until("node1", f"qm monitor {vm} 'info block-jobs' | grep mirror")
+    task = get("node1", f"/nodes/node1/tasks --source active --vmid {vm}")[0]["upid"]
+    on("node1", f"chattr +i {IMAGES}/{vm}; pvesh delete /nodes/node1/tasks/{task}")
+    found = see("vm-unfinished", vmid=vm)
+    on("node1", f"chattr -i {IMAGES}/{vm}")
+    found.ends()
+
+
+@case("vms", "vm-paused")
+def panic():
+    vm = idle_vm("node1", "--watchdog model=ib700,action=pause", start=True)
+    on("node1", f"qm monitor {vm} 'o /b 0x443 0xe'")  # arms the watchdog with 2 s
+    found = see("vm-paused", vmid=vm)
+    on("node1", f"qm reset {vm}")
+    found.ends()
+
+
+@case("vms", "vm-paused/io-error", "storage-space")
+def full_storage():
+    path = "/var/lib/vz/small"
+    on("node1", f"mount --mkdir -t tmpfs -o size=4m small {path}")
+    undo("node1", f"umount -l {path}")
+    dir_storage("small", path, "--content images --nodes node1")
+    vm = new_vmid()
+    # This boot sector keeps writing to its disk.
+    on("node1", f"""cd {path}; as --32 -o counter.o {HERE}/../host/bed/counter.s
+        ld -m elf_i386 -e 0x7c00 -Ttext 0x7c00 --oformat binary -o disk counter.o; truncate -s 1M disk
+        qm create {vm} --memory 16 --vga none --virtio0 {path}/disk,format=raw,iops_wr=5; ! cat /dev/zero > filler; qm start {vm}""")
+    paused, space = see("vm-paused/io-error", vmid=vm), see("storage-space", subject="small")
+    on("node1", f"rm {path}/filler")
+    paused.ends()
+    space.ends()
+
+
+@case("vms", "disk-corrupt")
+def corrupt_image():
+    vm = idle_vm("node1", disk="local:0.01,format=qcow2,werror=report")
+    image = f"{IMAGES}/{vm}/vm-{vm}-disk-0.qcow2"
+    # Entry 150 of the first L2 table then points at the image's own metadata.
+    on("node1", f"""qemu-io -c 'write -q 0 64k' {image}
+        pointer() {{ echo $((16#$(od -An -tx1 -j $(($1 + 1)) -N 7 {image} | tr -d ' '))); }}
+        printf '\\x80\\0\\0\\0\\0\\1\\0\\0' | dd of={image} bs=1 seek=$(($(pointer $(pointer 40)) + 150 * 8)) conv=notrunc
+        qm start {vm}; qm monitor {vm} 'qemu-io -d virtio0/virtio-backend "write -q -f 9600k 64k"' || true""")
+    found = see("disk-corrupt", vmid=vm, drive="virtio0")
+    repair = next(command for command in named_commands(found["remedy"]) if command.startswith("qemu-img"))
+    on("node1", f"qm stop {vm}; {repair} {image}; qm start {vm}")
+    found.ends()
+
+
+@case("vms", "disk-fault/start")
+def volume_in_use():
+    owner = idle_vm("node1", disk="shared:0.004,format=raw", start=True)
+    vm = idle_vm("node1", disk=f"shared:{owner}/vm-{owner}-disk-0.raw")
+    on("node1", f"! qm start {vm}")
+    found = see("disk-fault/start", vmid=vm)
+    on("node1", f"qm stop {owner}")
+    found.ends()
+
+
+@case("vms", "disk-fault")
+def other_volume():
+    vm = idle_vm("node1", disk="shared:0.004,format=raw", start=True)
+    on("node1", f"pvesm alloc shared {vm} vm-{vm}-disk-7.raw 4M")
+    undo("node1", f"pvesm free shared:{vm}/vm-{vm}-disk-7.raw")
+    edit("node1", config_of(vm), "s/disk-0.raw/disk-7.raw/")
+    on("node1", f"! vzdump {vm} --storage local")
+    found = see("disk-fault", vmid=vm, cause="other-volume")
+    edit("node1", config_of(vm), "s/disk-7.raw/disk-0.raw/")
+    found.ends()
+
+
+@case("vms", "two-writers")
+def two_writers():
+    """As VMs that a release without claims has started."""
+    owner = idle_vm("node1", disk="shared:0.004,format=raw,shared=1", start=True)
+    vm = idle_vm("node1", disk=f"shared:{owner}/vm-{owner}-disk-0.raw,shared=1", start=True)
+    for each in (owner, vm):
+        edit("node1", config_of(each), "s/,shared=1//")
+        on("node1", f"rm /etc/pve/priv/claims/{each}")
+    found = see("two-writers", vmid=vm)
+    # The VM has no guest, so the monitor powers it off when the shutdown has begun.
+    on("node1", f"""(until pvesh get /nodes/node1/tasks --source active --vmid {vm} | grep -q qmshutdown; do sleep 0.5; done
+        kill $(cat /run/qemu-server/{vm}.pid)) > /dev/null 2>&1 &""")
+    found.fix()
+
+
+@case("vms", "vm-disk-unlisted")
+def deleted_line():
+    vm = idle_vm("node1", start=True)
+    edit("node1", config_of(vm), "/^virtio0:/d")
+    found = see("vm-disk-unlisted", vmid=vm)
+    revision = max(int(number) for number in re.findall(r"^\W*(\d+) ", found.run_named("pvecm history"), re.M) or [0])
+    on("node2", f"pvecm revert {revision}")
+    found.ends()
+
+
+@case("vms", "vm-config-lost")
+def config_lost():
+    vm = idle_vm("node1", start=True)
+    on("node1", f"rm {config_of(vm)}")
+    see("vm-config-lost", vmid=vm).fix()
+
+
+@case("vms", "confinement/needs-root", "confinement")
+def confinement():
+    vm = idle_vm("node1")
+    edit("node1", config_of(vm), "s|^args:.*|args: -netdev tap,id=own,script=/bin/true|")
+    see("confinement/needs-root", vmid=vm).run().ends(becomes="confinement")
+    found = see("confinement", vmid=vm)
+    on("node1", f"qm set {vm} {IDLE}")
+    found.fix()
+
+
+@case("vms", "confinement/pending")
+def runs_as_root():
+    vm = idle_vm("node1", "--confine 0", start=True)
+    on("node1", f"qm set {vm} --delete confine")
+    found = see("confinement/pending", vmid=vm)
+    found.run_named("qm status")
+    on("node1", f"qm stop {vm}; qm start {vm}")
+    found.ends()
+
+
+@case("vms", "port")
+def lost_bridge():
+    bridge = "ip link add vmbr7 up type bridge"
+    on("node1", bridge)
+    undo("node1", "ip link delete vmbr7")
+    idle_vm("node1", "--net0 virtio,bridge=vmbr7", start=True)
+    on("node1", "ip link delete vmbr7")
+    found = see("port", node="node1")
+    on("node1", bridge)
+    found.run_named("systemctl status", "node1")
+    found.ends()
