@@ -97,7 +97,7 @@ ROW(DISK_FAULT_AT_START, "disk-fault/start", FAULT, "VM {vmid} cannot start on n
 ROW(TWO_WRITERS, "two-writers", FAULT,
     "VM {vmid} can lose writes, and cannot restart: its {drive} is '{volume}', to which {subject} of VM {vmids} writes too",
     "If it is raw and the guests coordinate their writes, give both drives shared=1. Otherwise detach it.",
-    "qm shutdown {vmid} && qm set {vmid} --delete {drive}")
+    "qm shutdown {vmid} && qm set {vmid} --delete {drive}", "{node}")
 ROW(VM_DISK_UNLISTED, "vm-disk-unlisted", FAULT,
     "VM {vmid} is not backed up, and cannot restart with all its disks: it runs with a disk {drive} that its configuration lacks",
     "Revert the edit of that line, which this command lists: pvecm history qemu-server/{vmid}.conf")
@@ -420,11 +420,12 @@ ROW(KEYS_UNFINISHED, "keys/unfinished", WARNING, "The key rotation on node '{tar
 ROW(KEYS_OF_WITNESS, "keys/witness", WARNING, "The witness still accepts the certificate from before the last key rotation",
     "First start or upgrade the witness.", "pvecm rotate-keys")
 ROW(NEEDS_ROOT, "confinement/needs-root", FAULT, "VM {vmid} cannot start or fail over: its args need root",
-    "Change its args, or let it run as root.", "qm set {vmid} --confine 0", .flags = ALLOWS_UPDATE)
+    "Change its args, or let it run as root.", "qm set {vmid} --confine 0", "{node}", .flags = ALLOWS_UPDATE)
 ROW(EXEMPT, "confinement", WARNING, "VM {vmid} has confine: 0, so a flaw in QEMU would give its guest the whole cluster",
-    "[{cause=args}First remove the args that need root.|Unless it needs root, confine it.]", "qm set {vmid} --delete confine", .flags = ALLOWS_UPDATE)
+    "[{cause=args}First remove the args that need root.|Unless it needs root, confine it.]", "qm set {vmid} --delete confine", "{node}",
+    .flags = ALLOWS_UPDATE)
 ROW(RUNS_AS_ROOT, "confinement/pending", WARNING, "VM {vmid} is not confined until its next start or migration: its QEMU runs as root",
-    "Migrate it, or stop and start it. For the cause, run: qm status {vmid} --verbose", .flags = ALLOWS_UPDATE)
+    "Migrate it, or stop and start it. For the cause, run on {node}: qm status {vmid} --verbose", .flags = ALLOWS_UPDATE)
 ROW(STORAGE_TRUSTED, "storage-trusted", WARNING,
     "Storage '{storage}' is a share that is marked as trusted: anyone who can write to it can become root on the nodes",
     "Unless only root can write to it, remove the mark.", "pvesm set {storage} --trusted 0")

@@ -97,7 +97,7 @@ export const deFindings: Record<string, Wording> = {
     ],
     'replaced-host': [
         'Ein anderer Host hat diesen ersetzt, daher bleibt Corosync hier gestoppt',
-        "Installieren Sie diesen Host neu, oder nehmen Sie ihn mit 'pvecm add --replace 1 --force 1' wieder auf.",
+        "Installieren Sie diesen Host neu, oder nehmen Sie ihn wieder auf, mit einem Token von 'pvecm token' und seinen --link-Optionen: pvecm add --token TOKEN LINKS --replace 1 --force 1",
     ],
     'interrupted-membership-change': [
         "'pvecm add' wurde auf {node} unterbrochen",
@@ -489,7 +489,7 @@ export const deFindings: Record<string, Wording> = {
     ],
     'confinement/pending': [
         'VM {vmid} ist bis zu ihrem nächsten Start oder ihrer nächsten Migration nicht abgeschottet: Ihr QEMU läuft als root',
-        'Migrieren Sie sie, oder stoppen und starten Sie sie. Die Ursache zeigt: qm status {vmid} --verbose',
+        'Migrieren Sie sie, oder stoppen und starten Sie sie. Die Ursache zeigt auf {node}: qm status {vmid} --verbose',
     ],
     'storage-trusted': [
         "Speicher '{storage}' ist eine als vertrauenswürdig markierte Freigabe: Wer auf sie schreiben kann, kann auf den Knoten root werden",
@@ -513,11 +513,11 @@ export const deFindings: Record<string, Wording> = {
     ],
     unencrypted: [
         'Die Migration ist unverschlüsselt: Arbeitsspeicher und Platten der VMs sind im Netz lesbar',
-        'Sofern das Netz nicht vertrauenswürdig ist, entfernen Sie type=insecure aus der Cluster-Option migration, und löschen Sie die Option migration_unsecure.',
+        'Sofern das Netz nicht vertrauenswürdig ist, verschlüsseln Sie sie.',
     ],
     'unencrypted/replication': [
         'Die Replikation ist unverschlüsselt: Die Platten der VMs sind im Netz lesbar',
-        'Sofern das Netz nicht vertrauenswürdig ist, entfernen Sie type=insecure aus der Cluster-Option replication.',
+        'Sofern das Netz nicht vertrauenswürdig ist, verschlüsseln Sie sie.',
     ],
 
     /* Files and records. */

@@ -66,13 +66,13 @@ check_confinement(Survey *survey)
         const ViewSample *vm = survey->vms->pdata[i];
 
         if (vm->is_exempt) {
-            FOUND(survey, FINDING_EXEMPT, .vmid = vm->vmid,
+            FOUND(survey, FINDING_EXEMPT, .vmid = vm->vmid, .node = vm->node,
                   .cause = vm->needs_root ? "args" : nullptr);
         } else if (vm->needs_root
                    && !cluster_conversion_is_pending(cfs, GUEST_CONFINE_CONVERSION)) {
-            FOUND(survey, FINDING_NEEDS_ROOT, .vmid = vm->vmid);
+            FOUND(survey, FINDING_NEEDS_ROOT, .vmid = vm->vmid, .node = vm->node);
         } else if (runs_as_root(cfs, lists, vm)) {
-            FOUND(survey, FINDING_RUNS_AS_ROOT, .vmid = vm->vmid);
+            FOUND(survey, FINDING_RUNS_AS_ROOT, .vmid = vm->vmid, .node = vm->node);
         }
     }
 }
