@@ -64,6 +64,7 @@ test('check', find_program('house/test-check'), suite: 'house', timeout: 120)
 test('changed', find_program('house/test-changed'), suite: 'house', timeout: 120)
 test('shards', find_program('house/test-shards'), suite: 'house', args: [meson.project_build_root()], timeout: 120)
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('findings', find_program('house/test-findings'), suite: 'house', protocol: 'tap')
 test('guide-tests', find_program('house/test-guide-tests'), suite: 'house', protocol: 'tap', args: [meson.project_build_root()], timeout: 120)
 test('manual', find_program('house/test-manual'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('published', find_program('house/test-published'), suite: 'house', protocol: 'tap',

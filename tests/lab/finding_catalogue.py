@@ -26,5 +26,5 @@ def kind_of(name):
 def named_commands(text):
     """The commands in a remedy. Each ends at a quote that encloses it, or at the end of its clause."""
     quoted = rf"(?<!\w)'((?:{PROGRAMS}) [^']*)'"
-    plain = rf"(?<![\w'/-])((?:{PROGRAMS}) .*?)(?=[.,;] |\.?$|\n)"
+    plain = rf"(?<![\w'/-])((?:{PROGRAMS}) .*?)(?=[.,;] |\.?$|\.?\n)"
     return [match[1] or match[2] for match in re.finditer(f"{quoted}|{plain}", text)]

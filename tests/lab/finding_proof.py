@@ -92,7 +92,7 @@ def lab(*words, check=True):
     done = subprocess.run([os.environ["QUORATE_LAB"], "--lab", os.environ["LAB_NAME"], *map(str, words)], text=True,
                           stdin=subprocess.DEVNULL, capture_output=True, timeout=COMMAND_S, check=False)
     expect(done.returncode == 0 or not check,
-           f"status {done.returncode} of {words[-1] if words[0] == 'exec' else words}: {(done.stdout + done.stderr)[-800:]}")
+           f"status {done.returncode} of {str(words[-1]).partition(chr(10))[2] or words}: {(done.stdout + done.stderr)[-800:]}")
     return done.stdout
 
 
@@ -225,8 +225,9 @@ class View:
                 began = time.monotonic()
                 text = on(self.node, f"{self.command} --output-format json", check=False)
                 expect(text.startswith("{"), f"'{self.command}' fails on {self.node}")
-                result = json.loads(text)
-                self.findings = [finding for part in [result, *result.get("domains", [])] for finding in part["findings"]]
+                objects = []
+                json.loads(text, object_hook=lambda each: objects.append(each) or each)
+                self.findings = [each for each in objects if "kind" in each and "severity" in each]
                 self.began = began
             return self.findings
 

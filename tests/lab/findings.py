@@ -15,7 +15,7 @@ from finding_catalogue import kind_of
 
 PARALLEL_MAX = 12
 # These need nothing but a plain lab, and end within seconds.
-SHORT = {"config_lost", "confinement", "unencrypted", "storage_sharing", "failing_start"}
+SHORT = {"config_lost", "confinement", "unencrypted", "failing_start", "start_waits_for_lock"}
 
 # Rows without a working case, and why. tests/house/test-findings keeps this list complete.
 UNPROVEN = {
@@ -26,6 +26,7 @@ UNPROVEN = {
     "stale-report/storages": "it lasts only until the first report of a daemon that has just started",
     "version/option": "it needs a node of an older release",
     "version/too-old": "it needs a node of an older release",
+    "vm-unprotected/ignored": "the CRM drops an ignored resource, so the row vm-unprotected appears instead",
     "vm-paused/corrupt": "no case yet; corrupt-disk.sh sees it",
     "vm-paused/disk-fault": "no case yet; renumbered-lun.sh sees it, and ends it",
 }

@@ -20,7 +20,7 @@ shared_labs = {
   'two-nodes-api': ['2', 'api-compat', 'access', 'logout', 'api-edges', 'replication-reversal', 'volume-claims short', 'report short', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'host-checks-short', 'rolling-update-short', 'update-package short', 'preflight short', 'ha-rules',
     'rooms-short', 'faulty-lines', 'replication-sync-short', 'sdn'],
-  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'migrate-short', 'migrate-pause short', 'notify-short',
+  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'findings short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'rejoin-short', 'replace-short'],
 }
@@ -91,6 +91,9 @@ more_lab_tests = [
 foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     depends: journal_fault, suite: 'lab-more', timeout: 900)
+endforeach
+foreach part : ['vms', 'ha', 'nodes', 'hosts', 'members']
+  test('findings-' + part, find_program('findings.sh'), args: [meson.project_build_root(), part], suite: 'lab-more', timeout: 1200)
 endforeach
 test('faulty-lines-failover', find_program('faulty-lines.sh'), args: [meson.project_build_root(), 'failover'],
   suite: 'lab-more', timeout: 900)

@@ -82,7 +82,7 @@ def disarmed():
     waiting = idle_vm("node1")
     on("node1", f"ha-manager add {waiting} --state stopped; ha-manager crm-command disarm-ha freeze")
     undo("node1", "ha-manager crm-command arm-ha")
-    cluster, prediction = see("disarmed"), see("vm-stays-down/disarmed", vmid=vm)
+    cluster, prediction = see("disarmed"), see("vm-stays-down/disarmed", view="ha-manager what-if --fail node1", vmid=vm)
     on("node1", f"ha-manager set {waiting} --state started")
     held = see("ha-held/command", vmid=waiting)
     cluster.fix()
@@ -199,3 +199,12 @@ def hung_filesystem():
     found.run_named("systemctl status", "node3")
     lab("daemon", "start", "node3", "cfsd")
     found.ends()
+
+
+@case("alone", "job-late")
+def late_job():
+    """The read of a pipe without data hangs like that of a failed disk."""
+    writer = on("node3", """cd /var/lib/quorate; mkdir -p backup-tasks; mkfifo backup-tasks/1; exec 3> backup-tasks/1; rm backup-tasks/1
+        setsid sleep 600 < /dev/null > /dev/null 2>&1 & echo $!""")
+    undo("node3", f"kill {writer}")
+    see("job-late", node="node3").fix()

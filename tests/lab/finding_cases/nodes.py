@@ -229,7 +229,7 @@ def unconfirmed_power_off():
     held, moving = ha_vm("node3"), idle_vm("node3", disk="shared:0.02,format=raw", start=True)
     on("node3", f"""dd if=/dev/urandom of=/mnt/shared/images/{moving}/vm-{moving}-disk-0.raw bs=1M count=16 conv=notrunc
         qm disk move {moving} virtio0 local --format raw --bwlimit 64 > /dev/null 2>&1 &""")
-    until("node3", f"qm monitor {moving} 'info block-jobs' | grep mirror")
+    until("node3", f"test -e /var/lib/vz/images/{moving}/vm-{moving}-disk-0.raw")
     on("node1", "pvesh set /cluster/options --fencing hardware; cp /etc/pve/ha/fence.cfg /run/fence.cfg; sed -i /power3/d /etc/pve/ha/fence.cfg")
     undo("node1", "cp /run/fence.cfg /etc/pve/ha/fence.cfg; pvesh set /cluster/options --delete fencing")
     current.undo.callback(whole)

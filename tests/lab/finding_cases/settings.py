@@ -74,7 +74,7 @@ def links():
     on("node2", f"pvesm set linked --trusted 0; {create}")
     found = see("storage-links/refused", storage="linked")
     found.run_named("pvesm approve", PATH=link)
-    found.ends()
+    found.ends(becomes="storage-links")
 
 
 # ------------------------------------------------------------------ security

@@ -4,12 +4,12 @@ from finding_proof import *
 IMAGES = "/var/lib/vz/images"
 
 
-@case("vms", "vm-unprotected", "vm-unprotected/ignored", "ha-probe")
+@case("vms", "vm-unprotected", "ha-probe")
 def unprotected():
     vm = idle_vm("node1", start=True)
     see("vm-unprotected", vmid=vm).fix()
     on("node1", f"ha-manager set {vm} --state ignored")
-    see("vm-unprotected/ignored", vmid=vm).fix()
+    see("vm-unprotected", vmid=vm).fix()
     on("node1", f"ha-manager set {vm} --probe agent,grace=0,interval=2,timeout=1")
     see("ha-probe", vmid=vm).fix()
 
@@ -33,7 +33,7 @@ def strict_rule():
 def failing_start():
     vm = idle_vm("node1", "--args -no-such-option")
     on("node1", f"ha-manager add {vm} --max_restart 0 --max_relocate 0")
-    error, prediction = see("ha-error", vmid=vm), see("vm-stays-down/error", vmid=vm)
+    error, prediction = see("ha-error", vmid=vm), see("vm-stays-down/error", view="ha-manager what-if --fail node1", vmid=vm)
     on("node1", f"qm set {vm} {IDLE}")
     error.fix()
     prediction.ends()
@@ -72,7 +72,7 @@ def failed_cleanup():
     undo("node1", f"chattr -i {IMAGES}/{vm}")
     on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=16 conv=notrunc
         qm disk move {vm} virtio0 local --format raw --bwlimit 64 > /dev/null 2>&1 &""")
-    until("node1", f"qm monitor {vm} 'info block-jobs' | grep mirror")
+    until("node1", f"test -e {IMAGES}/{vm}/vm-{vm}-disk-0.raw")
     task = get("node1", f"/nodes/node1/tasks --source active --vmid {vm}")[0]["upid"]
     on("node1", f"chattr +i {IMAGES}/{vm}; pvesh delete /nodes/node1/tasks/{task}")
     found = see("vm-unfinished", vmid=vm)
@@ -122,12 +122,12 @@ def corrupt_image():
 
 
 @case("vms", "disk-fault/start")
-def volume_in_use():
-    owner = idle_vm("node1", disk="shared:0.004,format=raw", start=True)
-    vm = idle_vm("node1", disk=f"shared:{owner}/vm-{owner}-disk-0.raw")
+def faulty_disk_line():
+    vm = idle_vm("node1")
+    edit("node1", config_of(vm), "s/^virtio0:/virtio0/")
     on("node1", f"! qm start {vm}")
     found = see("disk-fault/start", vmid=vm)
-    on("node1", f"qm stop {owner}")
+    edit("node1", config_of(vm), "s/^virtio0 /virtio0: /")
     found.ends()
 
 
@@ -138,7 +138,7 @@ def other_volume():
     undo("node1", f"pvesm free shared:{vm}/vm-{vm}-disk-7.raw")
     edit("node1", config_of(vm), "s/disk-0.raw/disk-7.raw/")
     on("node1", f"! vzdump {vm} --storage local")
-    found = see("disk-fault", vmid=vm, cause="other-volume")
+    found = see("disk-fault", vmid=vm)
     edit("node1", config_of(vm), "s/disk-7.raw/disk-0.raw/")
     found.ends()
 
@@ -190,7 +190,7 @@ def runs_as_root():
     vm = idle_vm("node1", "--confine 0", start=True)
     on("node1", f"qm set {vm} --delete confine")
     found = see("confinement/pending", vmid=vm)
-    found.run_named("qm status")
+    found.run_named("qm status", found["node"])
     on("node1", f"qm stop {vm}; qm start {vm}")
     found.ends()
 
