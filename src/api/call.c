@@ -19,6 +19,7 @@
 #include "cfs/client/text.h"
 #include "monitor/core/finding.h"
 #include "ops/ha/tasks.h"
+#include "preflight/consequence.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -159,6 +160,7 @@ api_caution_with(ApiCall *call, JsonObject *statement)
     g_autofree char *line = finding_line(statement);
 
     api_caution(call, line);
+    json_object_set_string_member(statement, "warning", line);
     if (call->priv->statements == NULL) {
         call->priv->statements = json_array_new();
     }
@@ -166,10 +168,10 @@ api_caution_with(ApiCall *call, JsonObject *statement)
 }
 
 void
-api_defer_cautions(ApiCall *call, JsonArray *texts)
+api_defer_cautions(ApiCall *call, JsonArray *consequences)
 {
     g_clear_pointer(&call->priv->deferred_cautions, json_array_unref);
-    call->priv->deferred_cautions = json_array_ref(texts);
+    call->priv->deferred_cautions = consequences_to_warn_of(consequences);
 }
 
 bool
@@ -181,10 +183,16 @@ api_has_deferred_cautions(const ApiCall *call)
 void
 api_give_deferred_cautions(ApiCall *call)
 {
-    g_autoptr(JsonArray) texts = g_steal_pointer(&call->priv->deferred_cautions);
+    g_autoptr(JsonArray) list = g_steal_pointer(&call->priv->deferred_cautions);
 
-    for (guint i = 0; texts != NULL && i < json_array_get_length(texts); i++) {
-        api_caution(call, q_json_string_at(texts, i));
+    for (guint i = 0; list != NULL && i < json_array_get_length(list); i++) {
+        JsonObject *consequence = json_array_get_object_element(list, i);
+        g_autofree char *more = consequence_more_line(consequence);
+
+        api_caution_with(call, consequence);
+        if (more != NULL) {
+            api_caution(call, more);
+        }
     }
 }
 

@@ -93,9 +93,9 @@ JsonNode *api_call_on(const ApiSession *session, const char *node, ApiVerb verb,
 /** api_root_session: the session of api_as_node(). Its node and client are borrowed from @call. */
 ApiSession api_root_session(const ApiCall *call);
 
-/** api_defer_cautions: api_caution() for each of the strings @texts, if the call succeeds. They
- *  replace those of an earlier attempt. */
-void api_defer_cautions(ApiCall *call, JsonArray *texts);
+/** api_defer_cautions: warns of the @consequences of a preflight's report, if the call succeeds.
+ *  They replace those of an earlier attempt. */
+void api_defer_cautions(ApiCall *call, JsonArray *consequences);
 bool api_has_deferred_cautions(const ApiCall *call);
 
 /** api_give_deferred_cautions: does so at once, for a command that should warn before it acts. */

@@ -52,21 +52,39 @@ remove_hidden_facts(JsonObject *consequence, const ConsequenceRights *rights, bo
     finding_reword(consequence);
 }
 
-/* @consequences: sorted. Returns: (transfer full) */
+JsonArray *
+consequences_to_warn_of(JsonArray *consequences)
+{
+    JsonArray *listed = findings_shorten(consequences, WARNINGS_OF_A_KIND_MAX);
+
+    for (guint i = json_array_get_length(listed); i-- > 0;) {
+        JsonObject *consequence = json_array_get_object_element(listed, i);
+
+        if (strcmp(q_json_string(consequence, "severity", ""), "info") == 0)
+            json_array_remove_element(listed, i);
+    }
+    return listed;
+}
+
+char *
+consequence_more_line(JsonObject *consequence)
+{
+    return sentence_make("{more} more like the last warning: 'pvecm preflight' lists them all.",
+                         consequence);
+}
+
+/* Returns: (transfer full) */
 static JsonArray *
 warnings_of(JsonArray *consequences)
 {
-    g_autoptr(JsonArray) listed = findings_shorten(consequences, WARNINGS_OF_A_KIND_MAX);
+    g_autoptr(JsonArray) listed = consequences_to_warn_of(consequences);
     JsonArray *warnings = json_array_new();
 
     for (guint i = 0; i < json_array_get_length(listed); i++) {
         JsonObject *consequence = json_array_get_object_element(listed, i);
         g_autofree char *line = finding_line(consequence);
-        g_autofree char *more = sentence_make(
-            "{more} more like the last warning: 'pvecm preflight' lists them all.", consequence);
+        g_autofree char *more = consequence_more_line(consequence);
 
-        if (strcmp(q_json_string(consequence, "severity", ""), "info") == 0)
-            break;
         json_array_add_string_element(warnings, line);
         if (more != NULL)
             json_array_add_string_element(warnings, more);

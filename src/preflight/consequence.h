@@ -31,3 +31,11 @@ typedef struct {
  *   partial       the caller may not see everything
  */
 JsonObject *consequences_report(JsonArray *list, const ConsequenceRights *rights);
+
+/** consequences_to_warn_of: (transfer full): copies of the faults and warnings among the
+ *  @consequences of a report, at most ten of a kind */
+JsonArray *consequences_to_warn_of(JsonArray *consequences);
+
+/** consequence_more_line: (transfer full) (nullable): the warning that follows one of those, if
+ *  more of its kind were left out */
+char *consequence_more_line(JsonObject *consequence);

@@ -113,7 +113,7 @@ api_preflight(ApiCall *call, const PreflightRequest *request)
         return;
     }
     g_autoptr(JsonObject) report = api_preflight_report(call, request, API_PREFLIGHT_ACTION_MS);
-    api_defer_cautions(call, q_json_array(report, "warnings"));
+    api_defer_cautions(call, q_json_array(report, "consequences"));
 }
 
 void
@@ -121,6 +121,6 @@ api_preflight_dry_run(ApiCall *call, const PreflightRequest *request, JsonObject
 {
     JsonObject *report = api_preflight_report(call, request, API_PREFLIGHT_ACTION_MS);
 
-    api_defer_cautions(call, q_json_array(report, "warnings"));
+    api_defer_cautions(call, q_json_array(report, "consequences"));
     json_object_set_object_member(answer, "preflight", report);
 }
