@@ -92,6 +92,9 @@ finding_new(const Finding *finding)
     set_facts(object, finding);
     set_text(object, row);
     set_filled(object, "remedy", finding->remedy, row->remedy);
+    if (finding->remedy != nullptr) {
+        json_object_set_int_member(object, "own-remedy", 1);
+    }
     set_filled(object, "command", finding->command, row->command);
     if (json_object_has_member(object, "command")) {
         set_filled(object, "run-on", finding->run_on, row->run_on);
@@ -180,8 +183,8 @@ finding_advice(JsonObject *finding, const char *separator)
     if (remedy == nullptr) {
         return g_strdup(run ?: "");
     }
-    /* The remedy of a wait leads up to its command. */
-    bool has_command = g_str_has_suffix(remedy, q_json_string(finding, "command", ""));
+    /* The remedy of a wait is its lead-in with the command. */
+    bool has_command = json_object_has_member(finding, "lead-in");
     return g_strjoin(separator, remedy, has_command ? nullptr : run, nullptr);
 }
 

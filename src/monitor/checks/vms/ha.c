@@ -68,6 +68,7 @@ add_service(Survey *survey, FindingKind kind, const HaService *service, JsonObje
 {
     Finding finding = { kind, .vmid = ha_sid_vmid(service->sid), .node = service->node };
     g_autofree char *advice = wait != nullptr ? ha_wait_advice(wait) : nullptr;
+    const char *lead_in = nullptr;
 
     if (wait != nullptr && kind != FINDING_HA_ERROR) {
         finding.cause = q_json_string(wait, "reason", nullptr);
@@ -77,9 +78,12 @@ add_service(Survey *survey, FindingKind kind, const HaService *service, JsonObje
         if (!waits_for(wait, HA_WAIT_NO_MASTER)) {
             finding.command = q_json_string(wait, "command", nullptr);
             finding.run_on = q_json_string(wait, "run-on", nullptr);
+            lead_in = q_json_string(wait, "remedy", nullptr);
         }
     }
-    return finding_append(survey->findings, &finding);
+    JsonObject *added = finding_append(survey->findings, &finding);
+    q_json_set_optional(added, "lead-in", lead_in);
+    return added;
 }
 
 static void
@@ -94,8 +98,9 @@ append_rows(GString *lines, JsonArray *rows, const char *template)
     }
 }
 
+/* Replaces the last finding, that of @service, by one with its wait and an explanation. */
 static void
-explain(Survey *survey, JsonObject *finding, const HaService *service)
+explain(Survey *survey, FindingKind kind, const HaService *service)
 {
     const HaTiming *timing = nullptr;
     const HaWorld *world = survey_world(survey, &timing);
@@ -108,13 +113,10 @@ explain(Survey *survey, JsonObject *finding, const HaService *service)
     if (answer == nullptr) {
         return;
     }
-    JsonObject *wait = q_json_object(answer, "wait");
-    g_autofree char *advice = wait != nullptr ? ha_wait_advice(wait) : nullptr;
+    json_array_remove_element(survey->findings, json_array_get_length(survey->findings) - 1);
+    JsonObject *finding = add_service(survey, kind, service, q_json_object(answer, "wait"));
     append_rows(lines, q_json_array(answer, "why"), nullptr);
     append_rows(lines, q_json_array(answer, "waits"), "waiting for [{node}: ]{what}");
-    if (advice != nullptr) {
-        g_string_append_printf(lines, "  %s\n", advice);
-    }
     if (service->state == HA_STATE_RECOVERY) {
         append_rows(lines, q_json_array(answer, "nodes"), "[{node}: ]{text}");
     }
@@ -144,7 +146,7 @@ check_states(Survey *survey, const HaStatus *status, HaView *view, bool needs_po
         /* A resource can stay in error for days; the CRM is asked only until that is reported. */
         if (survey->reported != nullptr && !survey_is_reported(survey, finding)
             && count++ < EXPLANATIONS_MAX) {
-            explain(survey, finding, *service);
+            explain(survey, kind, *service);
         }
     }
 }
