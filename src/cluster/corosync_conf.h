@@ -69,10 +69,6 @@ int corosync_conf_link_count(const CorosyncConf *conf);
 const char *corosync_conf_link_mode(const CorosyncConf *conf);
 bool corosync_conf_has_priorities(const CorosyncConf *conf); /* of any link */
 
-#define COROSYNC_SINGLE_LINK_WARNING                                                               \
-    "Corosync has only one link, so an outage of that network interrupts all HA VMs; add a "       \
-    "second link on another network with 'pvecm addlink NETWORK'"
-
 /** corosync_conf_is_sample: every address is a loopback: what Debian's package brings, no cluster.
  */
 bool corosync_conf_is_sample(const CorosyncConf *conf);

@@ -16,11 +16,11 @@ set_token() {
 }
 
 lab_up 3 --no-cluster
-is "$(on node1 pvecm create lab --link0 10.77.0.1 2>&1)" "*WARNING: Corosync has only one link*" "create warns of one link"
+is "$(on node1 pvecm create lab --link0 10.77.0.1 2>&1)" "*WARNING: *Corosync has only one link*pvecm addlink*" "create warns of one link"
 for n in 2 3; do
     said=$(on "node$n" pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 "10.77.0.$n" 2>&1)
 done
-is "$said" "*WARNING: Corosync has only one link*successfully added*" "so does add"
+is "$said" "*WARNING: *Corosync has only one link*successfully added*" "so does add"
 for n in 1 2; do
     on "node$n" qm create "10$n" --memory 32 --startup down=1 --args '-boot reboot-timeout=-1'
 done
@@ -28,7 +28,7 @@ with_master node2 on node2 ha-manager add vm:102 && on node1 ha-manager add vm:1
     within 60 ha_has_started node1 101 && within 60 ha_has_started node2 102
 ok "two HA VMs run" || exit
 before=$(pids)
-is "$(on node1 ha-manager status)" "*times node2: tolerance 4 s*failover 8.3 s*warning Corosync has only one link*" \
+is "$(on node1 ha-manager status)" "*times node2: tolerance 4 s*failover 8.3 s*warning *Corosync has only one link*" \
     "the status has the times and the warning"
 
 is "$(on node1 pvecm addlink 10.77.9.0/24 2>&1)" "*no interface of node 'node1'*" "a network without addresses is refused"

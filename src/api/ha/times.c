@@ -3,6 +3,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
 #include "cluster/corosync_conf.h"
+#include "monitor/core/finding.h"
 #include "ops/ha/watchdog.h"
 
 /* ------------------------------------------------------------------ times of each node */
@@ -294,8 +295,10 @@ ha_times_rows(CfsClient *cfs, JsonArray *rows)
         }
     }
     if (times->single_link) {
-        json_object_set_string_member(add_row(rows, "warning", "", COROSYNC_SINGLE_LINK_WARNING),
-                                      "kind", "single-link");
+        g_autoptr(JsonObject) finding = FINDING_NEW(FINDING_SINGLE_LINK);
+        g_autofree char *line = finding_line(finding);
+
+        json_object_set_string_member(add_row(rows, "warning", "", line), "kind", "single-link");
     }
 }
 

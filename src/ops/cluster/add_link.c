@@ -4,6 +4,7 @@
 #include "cluster/host_address.h"
 #include "cluster/link_flaps.h"
 #include "cluster/probe.h"
+#include "monitor/core/finding.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
 #include "sys/wait.h"
@@ -25,7 +26,10 @@ cluster_warn_single_link(Ops *ops)
 
     /* Not ops_warn(): clients expect the task to end with OK. */
     if (conf != NULL && corosync_conf_link_count(conf) == 1) {
-        ops_log(ops, "WARNING: " COROSYNC_SINGLE_LINK_WARNING);
+        g_autoptr(JsonObject) finding = FINDING_NEW(FINDING_SINGLE_LINK);
+        g_autofree char *line = finding_line(finding);
+
+        ops_log(ops, "WARNING: %s", line);
     }
 }
 
