@@ -68,6 +68,7 @@ static const ApiColumn verdict_columns[] = {
     { "level",    API_STRING,  .doc = "safe, at-risk, trouble or unknown." },
     { "text",     API_STRING,  .doc = "The level as a sentence." },
     { "promise",  API_STRING,  .optional = true, .doc = "The node failures that the cluster survives." },
+    { "survives", API_ANY,     .optional = true, .doc = "The facts of promise: failures, the number of nodes that may fail, and only-ha if VMs outside HA would stay down." },
     { "faults",   API_INTEGER, .doc = "Number of faults that are not accepted." },
     { "warnings", API_INTEGER, .doc = "Number of warnings that are not accepted." },
     { "unknown",  API_INTEGER, .doc = "Number of findings about missing or stale facts." },

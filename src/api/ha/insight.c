@@ -490,6 +490,10 @@ ha_preview_rules(const char *rules_text, GError **error)
 
 static const ApiColumn safety_columns[] = {
     { "summary", API_STRING, .doc = "The result in one sentence." },
+    { "survives", API_ANY, .optional = true,
+      .doc = "If a node may fail, the facts of summary: failures and only-ha." },
+    { "statement", API_ANY, .optional = true,
+      .doc = "Otherwise the finding that summary quotes. Absent without quorum." },
     { "quorate", API_BOOLEAN, .doc = "The cluster has quorum." },
     { "disarmed", API_BOOLEAN, .doc = "HA is disarmed." },
     { "one", API_ANY,

@@ -1,31 +1,23 @@
 #include "monitor/views/verdict.h"
 #include "base/json_write.h"
 #include "cfs/client/queries.h"
+#include "ha/core/insight/admission_statements.h"
 #include "monitor/checks/table.h"
 #include "monitor/core/verdict.h"
 #include "monitor/views/expiry.h"
 #include "view/samples.h"
 
-/* (nullable) */
-static const char *
-promise_of(const Survey *survey)
+static bool
+has_unprotected_vm(const Survey *survey)
 {
-    bool has_unprotected = false;
-
     for (guint i = 0; i < json_array_get_length(survey->findings); i++) {
         JsonObject *finding = json_array_get_object_element(survey->findings, i);
 
-        has_unprotected |= g_str_equal(q_json_string(finding, "kind", ""), "vm-unprotected");
+        if (g_str_equal(q_json_string(finding, "kind", ""), "vm-unprotected")) {
+            return true;
+        }
     }
-    if (survey->tolerated == 0 || (has_unprotected && !survey->uses_ha)) {
-        return nullptr;
-    }
-    if (has_unprotected) {
-        return survey->tolerated == 1 ? "The VMs under HA survive the loss of any one node"
-                                      : "The VMs under HA survive the loss of any two nodes";
-    }
-    return survey->tolerated == 1 ? "The cluster survives the loss of any one node"
-                                  : "The cluster survives the loss of any two nodes";
+    return false;
 }
 
 static JsonObject *
@@ -54,7 +46,14 @@ judge(Survey *survey)
         json_object_set_string_member(finding, "check", check);
         json_object_remove_member(finding, "explanation");
     }
-    JsonObject *verdict = verdict_judge(survey->findings, names, acceptances, promise_of(survey));
+    bool is_only_ha = has_unprotected_vm(survey);
+    g_autoptr(JsonObject) survives =
+        ha_survival_new(is_only_ha && !survey->uses_ha ? 0 : survey->tolerated, is_only_ha);
+    g_autofree char *promise = ha_survival_text(survives);
+    JsonObject *verdict = verdict_judge(survey->findings, names, acceptances, promise);
+    if (json_object_has_member(verdict, "promise")) {
+        json_object_set_object_member(verdict, "survives", g_steal_pointer(&survives));
+    }
     if (error == nullptr) {
         verdict_expire(survey, verdict, text, acceptances);
     }

@@ -327,8 +327,7 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
     json_object_set_array_member(answer, "faults", faults);
     json_object_set_int_member(answer, "quorate", world->quorate);
     json_object_set_int_member(answer, "disarmed", world->status->disarm_mode != NULL);
-    g_autofree char *summary = ha_admission_summary(answer);
-    json_object_set_string_member(answer, "summary", summary);
+    ha_admission_summarize(answer);
     return answer;
 }
 

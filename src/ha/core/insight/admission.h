@@ -17,7 +17,7 @@
  * as in what-if, for the first loss that has one unknown   [node]: online nodes whose memory is not
  * known: it does not limit them here doubts    [text]: facts that are missing or stale faults
  * [{node, text}]: daemons, votes and witnesses that a failover cannot count on quorate, disarmed
- *   summary   ha_admission_summary()
+ *   summary   with its facts: see ha_admission_summarize()
  */
 JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);
 

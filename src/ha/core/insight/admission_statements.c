@@ -1,6 +1,8 @@
 #include "ha/core/insight/admission_statements.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "ha/core/insight/outcome.h"
+#include "monitor/core/sentence.h"
 
 static guint
 length_of(JsonArray *array)
@@ -151,20 +153,40 @@ ha_admission_promises(JsonObject *admission)
     return !is_certain(admission, "one") ? 0 : is_certain(admission, "two") ? 2 : 1;
 }
 
-char *
-ha_admission_summary(JsonObject *admission)
+JsonObject *
+ha_survival_new(int failures, bool is_only_ha)
 {
-    int failures = ha_admission_promises(admission);
+    JsonObject *survival = q_json_with_int("failures", failures);
 
-    if (failures > 0) {
-        return g_strdup(failures == 1 ? "The VMs under HA survive the loss of any one node"
-                                      : "The VMs under HA survive the loss of any two nodes");
-    }
+    json_object_set_int_member(survival, "only-ha", is_only_ha);
+    return survival;
+}
+
+char *
+ha_survival_text(JsonObject *survival)
+{
+    return q_json_int(survival, "failures", 0) == 0
+               ? nullptr
+               : sentence_make("The [{only-ha=1}VMs under HA survive|cluster survives] the loss of "
+                               "any {failures:one node|two nodes}",
+                               survival);
+}
+
+void
+ha_admission_summarize(JsonObject *admission)
+{
+    g_autoptr(JsonObject) survives = ha_survival_new(ha_admission_promises(admission), true);
+    g_autofree char *promise = ha_survival_text(survives);
     g_autoptr(JsonArray) statements = ha_admission_statements(admission, "one");
-    if (!q_json_bool(admission, "quorate", true) || length_of(statements) == 0) {
-        return g_strdup("No VM would restart: the cluster has no quorum");
+    const char *summary = promise ?: "No VM would restart: the cluster has no quorum";
+
+    if (promise != nullptr) {
+        json_object_set_object_member(admission, "survives", g_steal_pointer(&survives));
+    } else if (q_json_bool(admission, "quorate", true) && length_of(statements) > 0) {
+        summary = q_json_string(json_array_get_object_element(statements, 0), "text", "");
+        json_object_set_member(admission, "statement", json_array_dup_element(statements, 0));
     }
-    return g_strdup(q_json_string(json_array_get_object_element(statements, 0), "text", ""));
+    json_object_set_string_member(admission, "summary", summary);
 }
 
 JsonArray *
