@@ -130,7 +130,7 @@ soon 90 "120 122 123" "the VMs that need root get confine: 0" exempt_vms
 within 90 on node1 sh -c '! grep -q confine /etc/pve/datacenter.cfg'; ok "the cluster's option is removed"
 is "$(on node1 pvesh get /cluster/log --output-format json)" "*VM 120 *confine: 0*" "the cluster's log lists them"
 same "$(processes 120 121)" "$with_tpm" "the VMs with a TPM have kept running"
-soon 30 "*VM 121 is not confined*" "the other one is a finding" on node2 pvecm doctor --output-format json
+soon 30 confinement/pending "the other one is a finding" findings node2 confinement vmid=121
 on node1 qm migrate 121 node3 --online > /dev/null; is "$(confinement node3 121)" "@(full|partial the kernel has no Landlock*)" "until it migrates"
 said=$(restarts node1 120 && restarts node3 121 && restarts node2 122 && restarts node2 123); ok "each of them starts again"
 isnt "$said" "*new TPM*" "with its TPM"

@@ -42,5 +42,5 @@ for vmid in 130 131; do
     counter_advances storage "$(disk $vmid)" 1 && [ "$(counter_read storage "$(disk $vmid)" 0)" = 1 ]
     ok "VM $vmid still writes in its first boot"
 done
-isnt "$(on node1 pvecm doctor)" "*in maintenance*" "no node is left in maintenance"
+same "$(findings node1 maintenance)" "" "no node is left in maintenance"
 same "$(events 'node.' watchdog)" 0 "no host was reset"

@@ -71,7 +71,7 @@ if has iscsi; then
     is "$(n pvesm path "$first")" "/dev/disk/by-id/scsi-3*" "without multipath, it uses one path"
     swap_luns 1 2 && n iscsiadm -m session --rescan > /dev/null; ok "its LUN is renumbered again, and rescanned"
     is "$(n qm resume 100 2>&1)" "*stop the VM and start it again*" "it cannot continue, and a resume says why"
-    soon 600 "*VM 100 is paused*stop the VM and start it again*" "so does the doctor" n sh -c 'pvecm doctor || true'
+    soon 600 "*stop the VM and start it again*" "so does the verdict" findings node1 vm-paused vmid=100 reason remedy
     untouched;                                  ok "the other disk is untouched"
     n qm stop 100 && n qm start 100 && counter_advances storage /srv/aaaa 4; ok "after a restart it has its own"
     n qm stop 100 && n systemctl start multipathd

@@ -23,10 +23,10 @@ isnt "$(on node2 uname -r)" "$new" "with the older kernel"
 is "$(on node2 mokutil --sb-state)" "SecureBoot enabled*" "and Secure Boot"
 is "$(on node2 modprobe zfs 2>&1)" "*rejected*" "which rejects the module of DKMS"
 is "$(on node2 pvecm setup --bridge 0 --dry-run 1 2>&1)" "*mokutil --import*" "setup names the remedy"
-soon 600 "*'node2'*key is not enrolled*" "and so does the doctor of node1" on node1 pvecm doctor
+soon 600 "*key is not enrolled*" "and so does the verdict of node1" findings node1 'zfs-module|zfs-headers' node=node2 reason
 
 boot_with enrolled && comes_back node2; ok "with the key enrolled, node2 has its pool" || exit
-isnt "$(on node1 pvecm doctor)" "*not enrolled*" "the finding is gone"
+isnt "$(findings node1 'zfs-module|zfs-headers' reason)" "*not enrolled*" "the finding is gone"
 
 counter_create node2 130 nfs4 && on node1 ha-manager add vm:130 && within 600 ha_has_started node2 130 && counter_advances storage $disk 1
 ok "an HA VM runs on node2" || exit
@@ -35,7 +35,7 @@ boot=$(boot_id)
 is "$(on node1 pvecm rolling-update --nodes node2 --command "cp /srv/vmlinuz-$new /boot; update-grub" 2>&1)" \
     "*node2 was not rebooted*$new*has no ZFS module*" "the update stops at a kernel without ZFS" || exit
 same "$(boot_id)" "$boot" "node2 has not rebooted"
-soon 600 "*Node 'node2' will boot without its ZFS pools*" "the doctor of node1 reports it" on node1 pvecm doctor
+soon 600 zfs-module "the verdict of node1 reports it" findings node1 zfs-module node=node2
 
 on node2 sh -ec "mv /srv/updates $module; depmod $new; sync"
 on node1 pvecm rolling-update-resume > /dev/null; within 3600 has_ended

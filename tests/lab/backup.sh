@@ -175,4 +175,8 @@ own=$(newest node1 local 300) && n qm destroy 300 && n qmrestore "$own" 300 > /d
 isnt "$(archives node1 local 300)" "*$own*" "a VM that was destroyed and restored prunes its own archives"
 is "$(age 300)" '{"age":*,"last-backup":*,"overdue":0,"vmid":300}' "the age of its last backup is known"
 soon 90 '*"job":"broken"*"overdue":1*' "a VM whose job fails is overdue" age 200
-soon 60 "*VM 200 was last backed up on *job 'broken' has been due since*" "which is notified" n pvesh get /cluster/notifications/history --output-format json
+overdue_jobs() {
+    n pvesh get /cluster/notifications/history --output-format json |
+        jq -r '.[].fields | select(.kind == "backup-overdue" and .vmid == "200") | ."job-id"'
+}
+soon 60 "*broken*" "which is notified" overdue_jobs

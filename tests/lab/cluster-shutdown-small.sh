@@ -10,7 +10,7 @@ vm_create node1 100 && vm_create node1 101 && on node1 qm start 100 && on node1 
     on node1 qm set 101 --args -no-such-option > /dev/null
 on node1 pvecm shutdown > /dev/null && within 60 all_off node1; ok "a single node powers off" || exit
 power_on node1 && within 90 guest_runs_on 100 node1 && within 90 is_up node1; ok "and starts its VM again"
-is "$(on node1 pvecm doctor)" "*VM 101 did not start after the cluster shutdown*" "the doctor reports a VM that cannot start"
+same "$(findings node1 shutdown/vm vmid=101 command)" "qm start 101" "the verdict reports a VM that cannot start"
 
 witnessd='quorate-witnessd --state /var/lib/quorate/witness'
 token=$(on node3 sh -c "$witnessd setup 10.77.0.3; setsid $witnessd > /dev/null 2>&1 &")

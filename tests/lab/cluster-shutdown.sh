@@ -61,7 +61,7 @@ within 120 guest_runs_on 101 node2; ok "with two nodes, the first VMs start"
 same "$(content_of node1 101 disk)/$(content_of node1 102 disk)" 11/22 "the replicas have the last writes"
 during 15 guest_is_nowhere 102 && guest_is_nowhere 103; ok "the missing node's VM does not fail over, and later VMs wait for it"
 is "$(on node1 pvecm shutdown-status)" "*waiting up to * s for node3*State: starting*" "the status names that node"
-is "$(on node1 pvecm doctor)" "*startup after it, is in progress*" "and the doctor reports the startup"
+same "$(findings node1 shutdown/)" shutdown "and the verdict reports the startup"
 power_on node3
 within 120 is_up node1 && within 60 is_armed node1 && within 60 ha_has_started node3 102 && within 60 ha_has_started node1 100
 ok "when it is back, HA is armed" || exit

@@ -32,9 +32,9 @@ within 90 ha_has_started node1 101 && within 60 ha_has_started node1 102 && repl
 ok "replicated HA VMs run"
 
 # --- the job
-is "$(n pvecm doctor)" "*No backup job includes the cluster's configuration*" "the doctor misses a job"
+same "$(findings node1 no-config-backup)" no-config-backup "the verdict misses a job"
 guide --config-dir; ok "a job for the configuration"
-same "$(n pvecm doctor --output-format json | jq -c '.findings[] | select(.check | startswith("config-"))')" "" "the doctor is content with it and all files"
+same "$(findings node1 'no-config-backup|config-backup|config-file|config-reference')" "" "the verdict is content with it and all files"
 is "$(as_ada /cluster/backup/config -X PUT -d config-dir=/tmp)" "* 403" "an administrator who is not root cannot redirect it"
 is "$(as_ada /cluster/backup/config -X PUT -d delete=config-dir)" "* 403" "nor remove the option"
 is "$(as_ada /cluster/backup -d schedule=daily -d config-dir=$dir)" "* 403" "nor create such a job"
@@ -54,7 +54,7 @@ is "$(snippets_in /mnt/shared other)" "* 200" "another directory is allowed"
 is "$(as_ada /storage/peek -X PUT -d content-dirs=snippets=config)" "*only root* 403" "but cannot be redirected"
 n pvesm remove peek
 run_job --config-dir /nowhere
-soon 60 "*cannot back up the configuration*/nowhere*" "a failure is reported" n sh -c 'pvecm doctor || true'
+soon 60 "*cannot back up the configuration*/nowhere*" "a failure is reported" findings node1 config-backup reason
 quietly n pvesh set /cluster/backup/config --node node2
 is "$(n pvesh create /cluster/backup/config/run 2>&1; echo "exit $?")" "*node 'node2'*/nowhere*exit [1-9]*" "also to a user who runs the job now from another node"
 n pvesh set /cluster/backup/config --config-dir $dir --delete node

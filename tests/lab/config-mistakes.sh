@@ -5,7 +5,6 @@ lab_up 2 --profile steady
 conf=/etc/pve/corosync.conf
 
 n() { on node1 "$@" 2>&1; }
-findings() { n pvecm doctor --output-format json | jq -r --arg check "$1" ".findings[] | select(.check | test(\$check)) | ${2:-.text}"; }
 candidate() { # SED-SCRIPT: writes /run/new
     n sh -c "sed 's/config_version: .*/config_version: $(($(n sed -n 's/.*config_version: //p' $conf) + 1))/; $1' $conf > /run/new"
 }
@@ -16,26 +15,27 @@ falls_back() { on "$1" grep -q '^# Fallback' /etc/corosync/corosync.conf; }
 guest_create_idle node2 100 > /dev/null; on node2 qm start 100 > /dev/null
 on node2 pvesh set /cluster/options --migration network=10.77.1.1/24
 on node2 qm migrate 100 node1 --online > /dev/null; ok "a migration network may have host bits"
-same "$(findings 'config-(file|reference)')" "" "the doctor accepts what the commands have written"
+same "$(findings node1 'config-file|config-reference')" "" "the verdict accepts what the commands have written"
 
 n sh -c 'printf "dir: spare\n\tpath /srv\n\tshared maybe\n\tnodes node9\n\n%s\n" "$(cat /etc/pve/storage.cfg)" > /run/new; cp /run/new /etc/pve/storage.cfg'
-soon 10 "/etc/pve/storage.cfg, line 3 (revision *): *shared*" "an invalid line, with its revision" findings config-file
-is "$(findings config-reference)" "*storage.cfg, line 4 *node 'node9' does not exist" "a dangling reference"
+soon 10 "storage.cfg 3 [1-9]* *shared*" "an invalid line, with its revision" findings node1 config-file file line revision reason
+is "$(findings node1 config-reference file=storage.cfg line=4 reason)" "*node 'node9' does not exist" "a dangling reference"
 n pveum user add ada@pve; n pveum acl modify / --users ada@pve --roles PVEAuditor
 token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
 seen=$(n curl -sk -H "Authorization: PVEAPIToken=ada@pve!ci=$token" https://127.0.0.1:8006/api2/json/cluster/doctor)
-[[ $seen == *"storage.cfg, line 4"* && $seen != *node9* ]]; ok "an auditor sees the place, but not the content"
-n sh -c "$(findings config-file .remedy | sed 's/.*: //')" > /dev/null
-same "$(findings 'config-(file|reference)')" "" "the remedy undoes it"
+holds 'any(.data.findings[]; .file == "storage.cfg" and .line == 4)' <<< "$seen" && [[ $seen != *node9* ]]
+ok "an auditor sees the place, but not the content"
+n sh -c "$(findings node1 config-file command)" > /dev/null
+same "$(findings node1 'config-file|config-reference')" "" "the command undoes it"
 
 guest_create_idle node2 101 > /dev/null
 n rm /etc/pve/qemu-server/100.conf; caught_up node2
-soon 10 "fault 100 *pvecm revert*" "a running VM without its file is a fault" findings vm-config-lost '"\(.severity) \(.vmid) \(.remedy)"'
+soon 10 "fault 100 pvecm revert *" "a running VM without its file is a fault" findings node1 vm-config-lost severity vmid command
 same "$(on node2 pvesh get /cluster/nextid)" 102 "its ID is not suggested"
 is "$(on node2 qm create 100 2>&1)" "*VM 100 is running on node 'node1'*" "nor given to a new VM"
 is "$(on node2 qm clone 101 100 2>&1)" "*VM 100 is running on node 'node1'*" "nor to a clone"
-n sh -c "$(findings vm-config-lost .remedy | sed 's/.*: //')" > /dev/null
-is "$(n qm list)" "*100*guest100*running*" "the remedy restores it"
+n sh -c "$(findings node1 vm-config-lost command)" > /dev/null
+is "$(n qm list)" "*100*guest100*running*" "the command restores it"
 
 before=$(n cat $conf)
 candidate 's/^totem {/&\n  crypto_cipher: aes-256/'
@@ -55,8 +55,8 @@ for request in ({"op": "hello", "program": "test", "version": 1},
     s.send(json.dumps({"id": 1, **request}).encode())
     assert "ok" in json.loads(s.recv(65536))'
 within 20 falls_back node1 && within 20 falls_back node2; ok "the nodes keep a working file if a bad one gets in"
-is "$(findings 'config-file|corosync-fallback')" "*corosync.conf*cipher*uses an earlier*" "the doctor reports that"
-is "$(findings config-file '.text + .remedy')" "*, line $(n sed -n /aes-256/= $conf) (revision *Correct $conf." "with its line and revision"
+is "$(findings node1 'config-file|corosync-fallback' kind file reason)" "*config-file corosync.conf *cipher*corosync-fallback*" "the verdict reports that"
+is "$(findings node1 config-file "line=$(n sed -n /aes-256/= $conf)" revision remedy)" "[1-9]* Correct $conf." "with its line and revision"
 on node2 cp $conf /etc/corosync/corosync.conf
 power_cut
 within 90 writes; ok "the cluster forms after a power cut, although a host had the bad file"
@@ -66,7 +66,7 @@ n cp /run/new $conf; ok "a mistake that Corosync finds only when it starts"
 within 20 on node2 cmp $conf /etc/corosync/corosync.conf && within 20 n cmp $conf /etc/corosync/corosync.conf
 power_cut
 within 120 writes && falls_back node1; ok "the cluster forms with the file that it last started with"
-is "$(findings config-file)" "*, line $(n sed -n /auto_tie_breaker/= $conf) (revision *" "the doctor points at the change"
+is "$(findings node1 config-file "line=$(n sed -n /auto_tie_breaker/= $conf)" revision)" "[1-9]*" "the verdict points at the change"
 
 candidate '/auto_tie_breaker/d; /device {/,/}/d'
 n cp /run/new $conf && caught_up node2 && within 20 on node2 cmp $conf /etc/corosync/corosync.conf; ok "a corrected file ends the fallback"

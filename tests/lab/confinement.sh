@@ -161,7 +161,7 @@ part_args() {
     is "$(on node1 qm set 130 --delete args,confine 2>&1)" "*confine: 0*" "which stays while the VM runs with them"
     quietly node1 sh -ec 'qm stop 130; sed -i /^confine:/d /etc/pve/qemu-server/130.conf'
     is "$(on node1 qm start 130 2>&1) $(on node1 qm status 130)" "*--confine 0*stopped" "a file that was edited by hand gets no QEMU as root"
-    soon 30 "*VM 130 cannot start*" "and the doctor reports it" on node2 pvecm doctor --output-format json
+    soon 30 fault "and the verdict reports it" findings node2 confinement/needs-root vmid=130 severity
 
     quietly node1 sh -ec 'qm set 130 --confine 0; vzdump 130 --dumpdir /var/lib/vz --compress 0; qm set 130 --delete args,confine'
     is "$(on node1 sh -c 'qmrestore /var/lib/vz/vzdump-qemu-130-*.vma 131 --confine 1' 2>&1)" "*confine: 0*" "a restore refuses such args too"

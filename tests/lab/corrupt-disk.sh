@@ -21,21 +21,21 @@ is "$(lab history --overlaps 100)" "" "it never ran twice"
 notices() { on node2 pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
 runs_spoiled 101 werror=report && on node1 pvesr create-local-job 101-0 node2 --schedule 2100-01-01 &&
     within 60 job_copied_since node1 101-0 0 && on node1 ha-manager add 101 2> /dev/null && within 60 ha_has_started node1 101 && write_spoiled node1
-soon 30 "*VM 101 on node 'node1' cannot use its disk virtio0*" "a VM that does not pause is a finding" findings
+soon 30 "node1 virtio0" "a VM that does not pause is a finding" corrupt_disks 101
 soon 30 "*disk-corrupt VM 101*" "and is notified" notices
 is "$(on node2 ha-manager explain vm:101)" "*VM 101: QEMU has marked its disk virtio0 as corrupt*" "HA shows it too"
 is "$(on node1 pvesr run 101-0 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "a run says why it fails"
 unit node1 restart quorate-lrmd && during 5 guest_runs_on 101 node1; ok "that VM is not killed"
-soon 30 "*VM 101 on node 'node1' cannot use its disk virtio0*" "the finding outlasts a restart of the daemon" findings
+soon 30 "node1 virtio0" "the finding outlasts a restart of the daemon" corrupt_disks 101
 on node1 qm stop 101 && within 60 guest_is_nowhere 101 && on node1 qm start 101 && within 120 guest_runs_on 101 node2 && has 11
 ok "after a stop, the VM starts from its replica"
-isnt "$(findings)" "*VM 101*cannot use its disk*" "and the finding has ended"
+same "$(corrupt_disks 101)" "" "and the finding has ended"
 
 vmid=102
 guest_create node1 102 --virtio0 local:0.01,format=qcow2 > /dev/null && spoil_table node1 && on node1 qm start 102 &&
     on node1 pvesr create-local-job 102-0 node2 --disable 1 && within 90 guest_beats 102 && on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 102 && write_spoiled node1
 guest_ask 102 7001 'put two' 3 > /dev/null
-soon 30 "*VM 102 is paused on node 'node1': QEMU has marked its disk virtio0 as corrupt*" "a VM whose job has made no replica pauses" findings
+soon 30 "node1 virtio0" "a VM whose job has made no replica pauses" findings node2 vm-paused/corrupt vmid=102 node drive
 during 10 lab_says "*io-error*" on node1 qm status 102 --verbose 1; ok "and is not killed"
 pid=$(guest_pid 102)
 lab partition node1 node2 node3 && within 60 guest_is_suspended 102 node1 && lab heal && within 90 guest_runs_on 102 node1
@@ -50,10 +50,10 @@ on node1 pvesm add dir small --path /run/small --content images --nodes node1,no
     on node1 qemu-io -c 'write -q 0 64k' "$(image 104)" && spoil_table node1 && on node1 qm start 104 && within 90 guest_beats 104 &&
     on node1 pvesr create-local-job 104-0 node2 --schedule 2100-01-01 && within 60 job_copied_since node1 104-0 0 &&
     on node1 ha-manager add 104 2> /dev/null && within 60 ha_has_started node1 104 && boot=$(guest_boot_id 104) && write_spoiled node1 virtio1
-soon 30 "*VM 104 on node 'node1' cannot use its disk virtio1*" "a second disk is reported" findings
+soon 30 "node1 virtio1" "a second disk is reported" corrupt_disks 104
 on node1 sh -c 'cat /dev/zero > /run/small/filler' 2> /dev/null
 guest_ask 104 7001 'put one' 3 > /dev/null
-soon 30 "*VM 104 is paused on node 'node1': a disk reported an I/O error: No space*" "a pause by another disk keeps its cause" findings
+soon 30 "node1 a disk reported an I/O error: No space*" "a pause by another disk keeps its cause" findings node2 vm-paused vmid=104 node reason
 on node1 rm /run/small/filler
 within 130 guest_beats 104 && [ "$(guest_boot_id 104)" = "$boot" ]; ok "and ends with it, without a kill"
 on node1 ha-manager remove 104 && on node1 qm stop 104
@@ -63,12 +63,12 @@ vmid=103
 guest_create_idle node1 103 --virtio0 shared:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 103 11 &&
     on node1 qm disk move 103 virtio0 local --format qcow2 --delete 1 > /dev/null && spoil_table node1 &&
     on node1 qm monitor 103 "qemu-io $(on node1 qm monitor 103 'info block -n' | grep -o '^format-virtio0[^:]*') reopen" && write_spoiled node1
-soon 30 "*VM 103 on node 'node1' cannot use its disk virtio0*" "a disk that was moved is reported too" findings
+soon 30 "node1 virtio0" "a disk that was moved is reported too" corrupt_disks 103
 is "$(on node1 qm monitor 103 'info block' 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "the monitor refuses to describe it"
 is "$(on node1 vzdump 103 --storage local 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "a backup says why it fails"
 is "$(on node1 qm suspend 103 --todisk 1 2>&1)" "*QEMU has marked the disk virtio0 as corrupt*" "so does hibernation"
 lab_says "*qmpstatus: running*" on node1 qm status 103 --verbose 1; ok "the VM survives all that"
-isnt "$(findings)" "*not cleaned up*" "and nothing is left behind"
+same "$(findings node2 vm-unfinished)" "" "and nothing is left behind"
 on node1 qm stop 103
 is "$(on node1 qm start 103 2>&1)" "*Image is corrupt*repair the image with*" "a start names the remedy"
 

@@ -14,10 +14,7 @@ has_more() { [ "$(responses "$1" "$2")" -gt "$3" ]; }
 probe_passes() { within 60 has_more "$1" "$2" $(($(responses "$1" "$2") + 1)); } # NODE PORT
 host_connects() { on "$1" timeout 1 bash -c ": > /dev/tcp/$address/$2" 2> /dev/null; }
 lrm_log() { on "$1" cat /var/log/quorate/quorate-lrmd.log; }
-finding() { # CHECK FIELD
-    on node1 pvecm doctor --output-format json | jq -r --arg check "$1" ".findings[] | select(.check == \$check) | .$2"
-}
-run_remedy() { on "$1" sh -ec "$(finding "$2" remedy | sed 's/^.*[Rr]un: //')"; } # NODE CHECK
+run_command() { on "$1" sh -ec "$(findings node1 "$2" "node=$1" command)"; } # NODE KIND
 keeps_running() { [ "$(guest_processes 100)" = "$process" ]; }
 # Two failed checks take 6 s.
 is_excused() { # NODE CAUSE NAME
@@ -42,23 +39,24 @@ probe_passes node1 81;                          ok "a changed probe passes"
 migrate() { on node1 ha-manager migrate vm:100 node2 > /dev/null && within 40 ha_has_started node2 100; }
 migrate || migrate
 probe_passes node2 81;                          ok "it passes after a migration"
-same "$(finding firewall text)" "" "the doctor finds nothing"
+same "$(findings node1 firewall)" "" "the verdict finds nothing"
 process=$(guest_processes 100)
 
 block=(create /cluster/firewall/rules --type out --action REJECT --dest "$address" --enable 1)
 is "$(change node1 "${block[@]}")" "*would cut off the health probe of VM 100*port 81*" "a rule that blocks the probe is refused"
 change node1 "${block[@]}" --confirm 1
 is_spared node2 "rejected by firewall/cluster.fw:" "once it is confirmed, the probe does not count"
-is "$(finding firewall text)" "*blocks the health probe of VM 100*node 'node2'*firewall/cluster.fw:*" "the doctor reports it"
-run_remedy node2 firewall && probe_passes node2 81; ok "its command lets the probe pass"
-same "$(finding firewall text)" "" "and ends the finding"
+is "$(findings node1 firewall cause=probe vmid node rule)" "100 node2 *firewall/cluster.fw:*" "the verdict reports it"
+on node2 sh -ec "$(findings node1 firewall remedy | sed 's/^Run: //')" && probe_passes node2 81
+ok "its command lets the probe pass"
+same "$(findings node1 firewall)" "" "and ends the finding"
 
 # check_foreign PATTERN NAME: node2 has got a foreign rule
 check_foreign() {
-    soon 60 "*node 'node2': $1 drops the *packets of VMs with firewall=1*" "the doctor reports $2" finding foreign-firewall text
+    soon 60 "$1 drops the *packets of VMs with firewall=1*" "the verdict reports $2" findings node1 foreign-firewall node=node2 reason
     keeps_running;                              ok "the VM keeps running"
-    run_remedy node2 foreign-firewall && probe_passes node2 81; ok "its command lets packets pass"
-    soon 60 "" "and ends the finding" finding foreign-firewall text
+    run_command node2 foreign-firewall && probe_passes node2 81; ok "its command lets packets pass"
+    soon 60 "" "and ends the finding" findings node1 foreign-firewall
 }
 
 if [ "${2:-}" != short ]; then
@@ -72,10 +70,10 @@ if [ "${2:-}" != short ]; then
     on node2 nft 'add table inet egress; add chain inet egress out { type filter hook output priority 0; }
         add rule inet egress out ct state established,related accept; add rule inet egress out meta l4proto { tcp, udp } accept
         add rule inet egress out oifname "vmbr0" drop'
-    soon 60 "*node 'node2': the chain out of *'inet egress' drops the connections that the node opens on vmbr0, unless*" \
-        "the doctor reports an output chain" finding foreign-output text
-    run_remedy node2 foreign-output
-    soon 60 "" "its command ends the finding" finding foreign-output text
+    soon 60 "the chain out of *'inet egress' drops the connections that the node opens on vmbr0, unless*" \
+        "the verdict reports an output chain" findings node1 foreign-output node=node2 reason
+    run_command node2 foreign-output
+    soon 60 "" "its command ends the finding" findings node1 foreign-output
     on node2 nft delete table inet egress
 
     on node2 iptables-nft -A OUTPUT -p tcp -d "$address" --dport 81 -m conntrack --ctstate NEW -j DROP
@@ -94,7 +92,7 @@ if [ "${2:-}" != short ]; then
     write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[IPSET ipfilter-net0]' 10.77.0.99
     enforced node2 && on node2 ip neighbor flush to "$address"
     is_spared node2 "dropped by builtin:ipfilter" "a probe that the IP filter blocks does not count"
-    is "$(finding firewall remedy)" "Add $address to the IP set*" "the doctor names the remedy"
+    is "$(findings node1 firewall remedy)" "Add $address to the IP set*" "the verdict names the remedy"
     write node1 firewall/100.fw '[OPTIONS]' 'enable: 1'
     probe_passes node2 81
 
@@ -126,7 +124,7 @@ if [ "${2:-}" != short ]; then
     firewall_vm node1 101 firewall=0 && on node1 qm start 101 > /dev/null
     on node1 sh -ec 'echo 1 > /proc/sys/net/bridge/bridge-nf-call-iptables; iptables-nft -P FORWARD DROP'
     same "$(reaches node1 outside vm101 tcp 80)" "" "with br_netfilter, Docker's policy also cuts off a VM without a firewall"
-    soon 60 "*node 'node1': *IPv4 packets of VMs on vmbr0" "the doctor reports it" finding foreign-firewall text
-    run_remedy node1 foreign-firewall
+    soon 60 "*IPv4 packets of VMs on vmbr0" "the verdict reports it" findings node1 foreign-firewall node=node1 reason
+    run_command node1 foreign-firewall
     same "$(reaches node1 outside vm101 tcp 80)" 80 "its command ends it"
 fi

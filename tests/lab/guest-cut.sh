@@ -161,7 +161,7 @@ cut KILL qmrollback 'grep "^lock: rollback" /etc/pve/qemu-server/110.conf' 'qm r
 node umount --lazy /usr/bin/qemu-img
 soon 30 "worker ended without result" "the cluster's task list shows that a killed task has ended" sh \
     'pvesh get /cluster/tasks --output-format json | jq -r ".[] | select(.type == \"qmrollback\").status"'
-soon 30 "*VM 110*is locked (rollback)*" "pvecm doctor reports a rollback that was killed" sh 'pvecm doctor || true'
+soon 30 vm-locked/rollback "the verdict reports a rollback that was killed" findings node1 vm-locked vmid=110
 notices() { node pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
 soon 90 "*vm-locked VM 110*is locked*" "it is notified" notices
 node qm create 112 --memory 32 --net0 virtio,bridge=missing && ! node qm start 112 2> /dev/null && node qm destroy 112
@@ -169,7 +169,7 @@ node qm create 113 --memory 32 --virtio0 local:0.0625,format=raw
 node qemu-io -f raw -c 'write -P 1 0 64M' "$(image_of 113 virtio0)" > /dev/null
 sh 'qm clone 113 112 --bwlimit 1024 > /dev/null 2>&1 &'
 soon 30 "*lock: clone*" "a clone locks its target, whose ID has had a failed task" node qm config 112
-isnt "$(sh 'pvecm doctor || true')" "*VM 112*is locked*" "which is not reported while the clone runs"
+same "$(findings node1 vm-locked vmid=112)" "" "which is not reported while the clone runs"
 node pkill -TERM -o -f 'task [r]un.*qmclone'
 within 60 has_left_nothing 112;                     ok "the clone is cancelled"
 node qm rollback 110 first;                         ok "the rollback is repeated"

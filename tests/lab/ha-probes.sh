@@ -76,7 +76,7 @@ soon 60 "*VM 107: the health probe does not count*has not started an agent*" "no
 guest_create node1 108 --agent 1,type=isa && on node1 qm start 108 && within 180 guest_beats 108 && on node1 ha-manager add 108 --probe "agent,$keen,grace=0"
 soon 60 "*VM 108: the health probe does not count*has not started an agent*" "also on a serial port" lrmd_log
 during 15 is_left_alone '10[678]'; ok "all are left alone"
-soon 60 "*if VM 106 hangs*if VM 107 hangs*" "the doctor names them" on node1 pvecm doctor
+soon 60 "*106*107*" "the verdict names them" findings node1 ha-probe vmid
 is "$(on node1 qm set 107 --delete agent 2>&1)" "*WARN: HA will not notice if VM 107 hangs*" "removing the option warns"
 leave 106; leave 107; leave 108
 

@@ -83,15 +83,14 @@ on node1 qm set 102 --delete hookscript
 on node1 sh -c 'mkdir -p /mnt/shared/snippets && cp /var/lib/vz/snippets/hook /mnt/shared/snippets && ip link add vmbr7 up type bridge'
 idle 112 --virtio0 shared:0.001 --net0 virtio,bridge=vmbr7 --hookscript shared:snippets/hook && on node1 ha-manager add 112 2> /dev/null &&
     within 90 ha_has_started node1 112
-soon 90 "*VM 112 might not restart if node1 fails*vmbr7*unless the pre-start hook creates it*" \
-    "the verdict does not count on a hook script to create a bridge" on node2 pvecm verdict
+soon 90 "*vmbr7*unless the pre-start hook creates it*" \
+    "the verdict does not count on a hook script to create a bridge" findings node2 recovery-at-risk vmid=112 nodes=node1 reason
 is "$(on node1 ha-manager protect 112 --dry-run 1 2>&1)" "*as far as is known*provided that its hook script creates*" "nor does protect"
-hook_is_no_risk() { on node2 pvecm verdict --output-format json | holds 'all(.findings[]; .kind != "recovery-at-risk")'; }
-on node2 ip link add vmbr7 up type bridge && within 90 hook_is_no_risk; ok "the warning ends when a node has the bridge"
+on node2 ip link add vmbr7 up type bridge && within 90 lab_says "" findings node2 recovery-at-risk; ok "the warning ends when a node has the bridge"
 recovers 112; ok "and that node is the target"
 on node1 ip link add vmbr8 up type bridge && on node3 ip link add vmbr8 up type bridge && on node1 qm set 112 --net1 virtio,bridge=vmbr8 > /dev/null 2>&1
-soon 90 "*VM 112 might not restart if node1 fails*unless the pre-start hook creates it*" \
-    "HA would try the hook if no node has both bridges" on node2 pvecm verdict
+soon 90 "*unless the pre-start hook creates it*" \
+    "HA would try the hook if no node has both bridges" findings node2 recovery-at-risk vmid=112 nodes=node1 reason
 on node1 sh -c 'ha-manager remove 112 && qm stop 112 && qm destroy 112' > /dev/null
 
 is "$(on node1 pvesm set shared --nodes node1,node2 2>&1)" "*WARN: VM 102 cannot fail over to node3 (virtio0: storage 'shared'*" \

@@ -6,7 +6,6 @@ lab_up 3 --profile steady
 
 admission() { on node1 ha-manager status | grep ^admission; }
 what_if() { on node2 ha-manager what-if --fail node1 --output-format json; }
-findings() { on node1 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "recovery") | .text'; }
 is_healthy() { soon 60 "admission The VMs under HA survive the loss of any one node" "$1" admission; }
 # Bind mounts hide the device from quorate-watchdogd; it is no socket then.
 hide_watchdog() { on "$1" mount --bind /dev/null /run/lab/watchdog; }
@@ -16,8 +15,7 @@ guest_create_idle node1 100
 with_master node1 on node1 ha-manager add vm:100
 within 60 ha_has_started node1 100
 is_healthy "a healthy cluster with two idle nodes tolerates a failure"
-found=$(findings) && [ -z "$found" ]
-ok "and the doctor has no finding about recoveries"
+same "$(findings node1 any check=recovery)" "" "and the verdict has no finding about recoveries"
 what_if | holds '.unknown == [] and .overcommitted == [] and .moves[0].to == "node2"'
 ok "what-if lacks no fact"
 
@@ -27,15 +25,15 @@ soon 30 "*VM 100 would not restart if node1 fails: *node2 takes no part in HA: n
 what_if | holds '.moves == [] and .unplaced[0].sid == "vm:100" and .time.seconds == 0'
 ok "what-if promises no time"
 is "$(on node1 ha-manager explain 100)" "*if node1 fails, it does not run: *no watchdog device*" "explain agrees"
-is "$(findings)" "*VM 100 cannot be recovered if node 'node1' fails*" "and so does the doctor"
+is "$(findings node1 vm-stays-down vmid=100 nodes=node1 reason)" "*no watchdog device*" "and so does the verdict"
 show_watchdog node2 && show_watchdog node3
 is_healthy "the promise returns with the devices"
 
 for name in watchdogd lrmd crmd; do
     daemons stop "$name" node3
-    soon 40 "*node 'node3': quorate-$name *" "a hung $name on an idle node is found" findings
+    soon 40 "*quorate-$name *" "a hung $name on an idle node is found" findings node1 node-not-ready node=node3 reason
     daemons start "$name" node3
-    soon 40 "" "and forgotten when it continues" findings
+    soon 40 "" "and forgotten when it continues" findings node1 any check=recovery
 done
 
 for node in node2 node3; do on "$node" mount -o bind,ro /mnt/shared/images /mnt/shared/images; done

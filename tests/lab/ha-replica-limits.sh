@@ -6,7 +6,6 @@ lab_up 3 --profile steady
 
 what_if() { on node3 ha-manager what-if --fail node1; }
 bulk() { on node2 pvesh create "/cluster/bulk-action/guest/$1" --vms "$2" 2>&1; }
-doctor() { on node3 pvecm doctor; }
 damage() { on node2 sh -c "touch -r $1 /run/written && echo damage | dd of=$1 conv=notrunc status=none && touch -r /run/written $1"; }
 replicated() { # VMID MAX-LOSS OPTION…: its job runs only once
     on node1 qm create "$1" --memory 32 "${guest_idle[@]}" --start 1 "${@:3}" > /dev/null
@@ -26,7 +25,7 @@ damage /var/lib/vz/small/images/101/vm-101-disk-0.raw
 is "$(on node1 pvesr verify 101-0 2>&1)" "*differs from its source*" "a verification finds a damaged replica"
 soon 30 "*WARN*has failed its verification*" "what-if warns of it" what_if
 is "$(on node3 ha-manager safety)" "*VM 101 might not restart if node1 fails: *verification*" "so does admission"
-is "$(doctor)" "*VM 101 might not restart*verification*" "and the doctor"
+is "$(findings node3 recovery-at-risk vmid=101 reason)" "*verification*" "and the verdict"
 on node1 pvesr run 101-0 > /dev/null
 soon 30 "!(*verification*)" "until it is repaired" what_if
 
@@ -35,7 +34,7 @@ on node1 qm set 103 --hotplug 0 "${guest_idle[@]}" > /dev/null && on node1 ha-ma
 within 60 guest_runs_on 103 node1
 soon 30 "*vm:103 *node1 -> *" "a linked clone can be recovered" what_if
 on node1 qm set 103 --hotplug memory > /dev/null 2>&1
-soon 30 "*VM 103 would not restart*pending changes are invalid*" "but not with an invalid pending change" doctor
+soon 30 "*pending changes are invalid*" "but not with an invalid pending change" findings node3 vm-stays-down vmid=103 reason
 on node1 qm set 103 --revert hotplug > /dev/null
 on node1 mv /mnt/shared/images/900 /mnt/shared/base
 guest_create_idle node1 105 --virtio0 shared:0.004,format=raw > /dev/null && on node1 ha-manager add 105
@@ -50,7 +49,7 @@ damage /var/lib/vz/images/104/vm-104-disk-0.raw
 is "$(on node1 pvesr verify 104-2 2>&1)" "*differs from its source*" "one of two equal replicas is damaged"
 on node1 ha-manager add 104 --failback 0 && on node1 ha-manager rules add node-affinity home --resources vm:104 --nodes node1:3,node2:2,node3:1
 within 60 guest_runs_on 104 node1
-soon 60 "*VM 103 would not restart*base image*does not exist*" "a linked clone needs its base image" doctor
+soon 60 "*base image*does not exist*" "a linked clone needs its base image" findings node3 vm-stays-down vmid=103 reason
 
 on node2 fallocate -l 192M /var/lib/vz/small/other
 soon 60 "*storage 'small' is 95 % full*" "the target's storage is nearly full" on node3 ha-manager status

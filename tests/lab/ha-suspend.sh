@@ -63,7 +63,7 @@ case_outage() {
     is "$(on node1 qm list | grep ' 101 ')" "* suspended *" "and so does qm list"
     soon 30 "*suspended node2: VM 102 is suspended since*" "and ha-manager status" on node2 ha-manager status
     soon 30 "!(*on request*)" "which does not blame a user" on node2 ha-manager status
-    is "$(on node2 pvecm verdict 2>&1)" "*vm-suspended*VM 102 is suspended on node 'node2'*" "the verdict names the VM"
+    same "$(findings node2 vm-suspended vmid=102 node)" node2 "the verdict names the VM"
     is "$(on node1 ip -br link show tap101i0)" "*DOWN*" "its network port is down"
     isnt "$(on node1 qm resume 101 2>&1)" "" "qm resume is refused"
     sleep 6

@@ -38,7 +38,7 @@ within 60 ha_has_started node2 103 && [ "$(guest_pid 103)" = "$pid" ]; ok "that 
 soon 60 reboot "its VMs wait for it" wait_field 101 reason
 is "$(on node1 ha-manager explain vm:101)" "*after 300 s offline*To start it on another node now: ha-manager recover vm:101*" \
     "explain names the limit and the way out"
-is "$(on node1 pvecm doctor)" "*VM 101 is not running*ha-manager recover vm:101*" "so does the doctor"
+same "$(findings node1 ha-waiting/ vmid=101 cause command)" "reboot ha-manager recover vm:101" "so does the verdict"
 on node1 sh -c "$(wait_field 101 command)"
 within 60 guest_runs_on 101 node1 node2; ok "the printed command starts the VM"
 guest_is_nowhere 102; ok "and only that one"

@@ -37,7 +37,7 @@ hook writes '[ "$2" != pre-start ] || echo {} > /run/ignition'
 guest_create_idle node1 105 --virtio0 shared:0.004 --hookscript shared:snippets/writes > /dev/null && on node1 ha-manager add 105 --state stopped
 isnt "$(on node1 qm set 105 --args "${guest_idle[1]} -fw_cfg name=opt/a,file=/run/ignition" 2>&1)" "*not protected*" "a hook may write a file of args"
 on node1 ha-manager set 105 --state started && within 120 guest_runs_on 105 node1; ok "and does"
-soon 60 "*VM 105*/run/ignition*" "the verdict reports that the recovery depends on it" on node2 pvecm verdict
+soon 60 "*/run/ignition*" "the verdict reports that the recovery depends on it" findings node2 recovery-at-risk vmid=105 reason
 
 lab power off node1
 within 120 guest_runs_on 105 node2 node3; ok "that VM is recovered"

@@ -54,12 +54,12 @@ test_killed() {
     save_keys node1
     for condition in '[ -e /etc/corosync/authkey.next ]' "$is_installed" 'grep -q "step 3" /run/rotation.log' 'in_phase revoke' 'in_phase finish'; do
         signal_task_when node1 KILL "$condition"; ok "the task is killed when $condition"
-        is "$(on node2 pvecm doctor)" "*key rotation*is unfinished*'pvecm rotate-keys'*" "the doctor reports it"
+        same "$(findings node2 keys/unfinished command)" "pvecm rotate-keys" "the verdict reports it"
         [ "$condition" != "$is_installed" ] || soon 60 trust "the change of Corosync's key is completed without a command" phase node2
         on node2 pvesh get /nodes/node3/status > /dev/null; ok "the nodes accept each other"
     done
     is "$(run node2 pvecm rotate-keys)" "*continuing*older than this command$rotated" "another node completes it"
-    isnt "$(on node2 pvecm doctor)" "*key rotation*" "the doctor is content"
+    same "$(findings node2 'keys/unfinished|keys/witness|keys/missed|keys/missed-here')" "" "the verdict is content"
     same "$(ring node1) $(guest_pid 100)" "$ring $pid" "the membership and the HA VM are unchanged"
     assert_replaced node1
 }
@@ -90,9 +90,9 @@ test_offline() {
     within 60 on node2 sh -c 'sed "s/config_version: .*/config_version: 50/" /etc/pve/corosync.conf > /run/conf && cp /run/conf /etc/pve/corosync.conf'
     said=$(run node2 pvecm rotate-keys)
     is "$said" "*node 'node1' is offline*pvecm fetch-keys 10.77.0.2 --fingerprint*exit 0" "the keys are rotated without node1" || exit
-    is "$(on node3 pvecm doctor)" "*'node1' was offline during a key rotation*pvecm fetch-keys*" "the doctor names the command"
+    is "$(findings node3 keys/missed node=node1 run-on command)" "node1 pvecm fetch-keys *" "the verdict names the command"
     lab power on node1
-    soon 120 "*'node1' was offline during a key rotation*pvecm fetch-keys 10.77.0.2*" "so does the node itself" on node1 pvecm doctor
+    soon 120 "pvecm fetch-keys 10.77.0.2*" "so does the node itself" findings node1 keys/missed-here node=node1 command
     on node1 sh -c 'sed -i "s/config_version: .*/config_version: 50/" /etc/corosync/corosync.conf' && unit node1 stop corosync && unit node1 start corosync
     during 8 eval '! node_is_quorate node1'; ok "the old Corosync key is refused"
     read -ra command < <(grep -o 'pvecm fetch-keys.*' <<< "$said")
@@ -143,9 +143,9 @@ test_members() {
     on node3 iptables-nft -A INPUT -p tcp --dport 5407 -j REJECT --reject-with tcp-reset
     is "$(run node1 pvecm rotate-keys)" "*witness is NOT replaced*" "a rotation warns of an unreachable witness"
     on node3 iptables-nft -F INPUT
-    is "$(run node2 pvecm doctor)" "*witness still accepts the certificate*" "so does the doctor afterwards"
+    same "$(findings node2 keys/witness)" keys/witness "so does the verdict afterwards"
     is "$(run node2 pvecm rotate-keys)" "$rotated" "the rotation is completed"
-    isnt "$(run node2 pvecm doctor)" "*witness still accepts*" "which ends that warning"
+    same "$(findings node2 keys/witness)" "" "which ends that warning"
     is "$(witness_status /run/witness.pem)" "*DENIED*" "the witness refuses the old certificate"
     lab power off node2
     soon 90 "*it has granted quorum to this half*" "and still decides" on node1 pvecm status
@@ -168,12 +168,12 @@ test_members() {
 
     join node3 && key=$(corosync_key node1) && save_keys node1 && unit node2 stop quorate-apid
     is "$(run node3 pvecm leave)" "*has left the cluster*exit 0" "a node leaves while another's API is down"
-    is "$(run node1 pvecm doctor)" "*still has valid keys: node3*" "the doctor reports its keys"
+    is "$(findings node1 keys/ name)" "node3*" "the verdict reports its keys"
     unit node2 start quorate-apid
     soon 180 "401 401" "the cluster replaces them when it can" old_keys_open node1
     within 60 lab_says "done" phase node1
     isnt "$(corosync_key node1)" "$key" "including Corosync's"
-    isnt "$(run node1 pvecm doctor)" "*valid keys*" "which ends the finding"
+    same "$(findings node1 keys/)" "" "which ends the finding"
 
     within 60 join node3 && key=$(corosync_key node1) && lab power off node3
     within 60 on node1 touch /etc/pve/without-node3 && on node1 python3 -c 'import re

@@ -281,6 +281,31 @@ sys.exit(not init.recv(256).startswith(b"ok"))' "$2 $3"
 # daemon_pid NODE NAME: as the host sees it; NAME as ps shows it, cut to 15 characters.
 daemon_pid() { on "$1" pgrep -o -x "${2:0:15}"; }
 
+# --- findings -----------------------------------------------------------------------------------
+
+# findings NODE ROWS [FACT=VALUE]… [FACT]…: a line for each finding of that node's verdict that has these values. The line
+# has the other FACTs, with - for an absent one and commas in a list, or else the name of the finding's row.
+# ROWS is `any`, or names of tests/golden/findings.txt joined by |: KIND in all its cases, KIND/CASE, or KIND/ without a case.
+# A failure prints a line too, so that it is not taken for the absence of findings.
+findings() {
+    local row verdict
+    for row in ${2//|/ }; do
+        [ "$row" = any ] || grep -qE "^${row%/}[:/]" "$lab_findings" || { echo "the catalogue has no row $row"; return 2; }
+    done
+    verdict=$(on "$1" pvecm verdict --all 1 --output-format json)
+    holds 'has("findings")' <<< "$verdict" || { echo "$1 has no verdict"; return 1; }
+    jq -r --arg rows "$2" '
+        def fact($name): .[$name] // "-" | if type == "array" then map(tostring) | join(",") else tostring end;
+        ($ARGS.positional | map(capture("^(?<name>[^=]*)=(?<value>.*)"))) as $wanted
+        | ($ARGS.positional | map(select(contains("=") | not))) as $shown
+        | .findings[] | . as $found
+        | select(any($rows | split("|")[]; IN("any", $found.kind, "\($found.kind)/\($found.case // "")")))
+        | select(all($wanted[]; . as $one | $found | fact($one.name) == $one.value))
+        | if $shown == [] then [.kind, .case // empty] | join("/") else [fact($shown[])] | join(" ") end' \
+        --args "${@:3}" <<< "$verdict"
+}
+lab_findings=$(dirname "$lab_probe")/../tests/golden/findings.txt
+
 # --- high availability --------------------------------------------------------------------------
 
 ha_says() { on "$1" ha-manager status | grep -q "$2"; } # NODE REGEX

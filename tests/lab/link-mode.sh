@@ -1,5 +1,5 @@
 #!/bin/bash
-# Corosync's link mode: a new cluster uses all links at once and survives a bouncing link; the doctor leads an older one there.
+# Corosync's link mode: a new cluster uses all links at once and survives a bouncing link; the verdict leads an older one there.
 # shellcheck disable=SC2317 # functions for `within`
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -7,7 +7,6 @@
 . "$(dirname "$0")/link-lib.sh"
 lab_up 3 --no-cluster
 
-advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[].text' | grep 'one link at a time'; }
 token_losses() { for n in 1 2 3; do on "node$n" corosync-cmapctl -m stats -g stats.srp.operational_token_lost; done; }
 has_link() { link_is node1 2 "$1" 1 && link_is node1 3 "$1" 1 && link_is node3 1 "$1" 1 && link_is node3 2 "$1" 1; }
 
@@ -18,7 +17,7 @@ done
 isnt "$(on node1 pvecm addlink 10.77.1.0/24 2>&1)" "*restart*" "a new cluster gets its second link without a restart"
 within 30 link_carries 1 && link_carries 0
 ok "both links carry its messages"
-same "$(advice)" "" "the doctor is content"
+same "$(findings node1 link-mode)" "" "the verdict is content"
 
 # After an outage, knet takes longer than the token timeout to give a link up again.
 before=$(token_losses)
@@ -35,7 +34,7 @@ same "$(token_losses)" "$before" "no token was lost"
 
 link_mode_write passive && corosync_restart_all && link_carries 0 && ! link_carries 1
 ok "in passive mode, one link carries the messages"
-is "$(advice)" "*Corosync uses one link at a time (link_mode: passive)*" "the doctor advises against it"
+same "$(findings node1 link-mode/ name)" passive "the verdict advises against it"
 
 # The procedure of the guide.
 on node2 qm create 100 --memory 32 --startup down=1 "${guest_idle[@]}" && on node2 ha-manager add vm:100 &&
@@ -46,10 +45,10 @@ on node1 touch /etc/pve/priv/conversion && within 60 lab_says "*= active" on nod
 ok "the conversion after an upgrade sets the mode"
 on node1 ha-manager crm-command disarm-ha freeze > /dev/null && within 60 ha_says node1 disarmed && ! link_carries 1
 ok "a reload does not change it"
-soon 60 "*node 'node1' still uses*node 'node2' still uses*node 'node3' still uses*" "and the doctor knows it" advice
+soon 60 "node1?node2?node3" "and the verdict knows it" findings node1 link-mode/pending node
 corosync_restart_all && on node1 ha-manager crm-command arm-ha > /dev/null && within 30 link_carries 1
 ok "a restart of Corosync does"
-soon 60 "" "which ends the advice" advice
+soon 60 "" "which ends the advice" findings node1 link-mode
 same "$(lab history 100)" "$history" "the HA VM was not interrupted"
 
 on node1 ha-manager crm-command disarm-ha freeze > /dev/null && within 60 ha_says node1 disarmed

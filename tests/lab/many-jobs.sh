@@ -18,7 +18,7 @@ is "$(on node1 pvesr create-local-job 101-0 node2 2>&1)" "*limit of 2000 replica
 
 on node1 mv /var/lib/vz/images/100/vm-100-disk-0.raw /var/lib/vz/away && ! on node1 pvesr run 100-0 > /dev/null 2>&1
 ok "a job fails"
-is_reported() { on node3 pvecm doctor 2>&1 | grep -q '100-0'; }
+is_reported() { lab_says replication findings node3 replication job=100-0; }
 within 60 is_reported; ok "another node reports it"
 lab daemon restart node3 cfsd && within 60 node_is_quorate node3 && within 60 is_reported
 ok "also after a restart of its quorate-cfsd"

@@ -35,8 +35,7 @@ touch "$receiver_dir/broken"
 mkdir "$receiver_dir/short" && make_certificate "$receiver_dir/short" 20
 lab exec node2 -- tee /etc/pve/nodes/node2/pveproxy-ssl.pem < "$receiver_dir/short/cert.pem" > /dev/null
 within 60 has_received '.via == "hook" and .fields.type == "certificate"'; ok "a certificate that expires is reported"
-is "$(on node2 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "certificate") | .remedy')" "Get a new certificate*pvenode cert set*" \
-    "the doctor does not advise renewing a custom one"
+is "$(findings node2 certificate cause command)" "custom pvenode cert set *" "the verdict does not advise renewing a custom one"
 victim=$(sender)
 vmid=100
 alive=$(lab_nodes | grep -vx "$victim" | head -n 1)

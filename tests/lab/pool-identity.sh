@@ -20,7 +20,7 @@ n qm destroy 100 > /dev/null 2>&1; create_vm 100; ok "a new VM gets the same ID"
 
 within 30 n zpool export data && n zpool import -d /var/lib/zfs/old data
 is "$(run qm start 100)" "*exit [!0]*" "when the old pool returns, the new VM does not start on the old VM's disk"
-soon 30 "*another pool*pvesm adopt data --node node1*" "the doctor names the cause" run pvecm doctor
+soon 30 "*another pool*pvesm adopt data --node node1*" "the verdict names the cause" findings node1 storage-medium storage=data remedy
 is "$(run pvesm alloc data 101 '' 1M)" "*pvesm adopt data*exit [!0]*" "nothing is created there"
 is "$(run qm destroy 100)" "*pvesm adopt data*exit [!0]*" "nor deleted"
 n pvesm adopt data --node node1 && within 30 n qm start 100; ok "the printed command accepts the pool"

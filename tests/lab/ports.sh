@@ -8,7 +8,7 @@
 firewall_lab_up 2 --profile steady
 
 add_bridge() { on node1 sh -ec "ip link add $1 type bridge; ip link set $1 mtu $2 up"; } # NAME MTU
-port_faults() { on "$1" pvecm doctor 2>&1 | grep -o 'VM 10[0-9] net[0-9] .*'; }
+port_faults() { findings "$1" port reason; }
 has_rate() { on node1 sh -c 'tc qdisc show dev tap101i1 | grep -q tbf && nft list table netdev quorate_tap101i1 | grep -q limit' 2> /dev/null; }
 filter_forwards() {
     [ "$(on node1 bridge link show | grep -cE '(tap101i0.* fwbr101i0|fwln101i0.* fwbr101i0|fwpr101p0.* vmbr0) state forwarding')" = 3 ]

@@ -51,19 +51,19 @@ for node in node1 node2 node3; do on $node sed -i 's/config_version: .*/config_v
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && during 75 runs_newest node2 && on node3 grep -q 'version: 700' /etc/corosync/corosync.conf
 ok "an edit that is not loaded is neither undone nor activated"
 is "$(on node1 pvecm delnode node9 --dry-run 1 2>&1)" "*no node can be removed*higher config_version*" "a removal is refused meanwhile"
-advice=$(on node1 pvecm doctor | grep -A 1 'can split the cluster')
+advice=$(findings node1 corosync-edited/ remedy)
 [[ $advice == *"on each node"* && $advice != *corosync-cfgtool* ]]; ok "the doctor advises no reload, which would activate the other edits"
 for node in node1 node2 node3; do on $node cp /etc/pve/corosync.conf /etc/corosync/corosync.conf; done
 
 # A starting Corosync exits while a member runs a higher version.
 on node3 sh -c 'sed -i "s/config_version: .*/config_version: 800/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null
-soon 60 "*edit of /etc/corosync/corosync.conf has given node 'node3' a higher*" "the verdict reports a member that runs a local edit" on node1 pvecm verdict
+soon 60 "corosync-edited*" "the verdict reports a member that runs a local edit" findings node1 corosync-edited node=node3
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 60 runs_newest node1
 lab power off node2 && lab power on node2 && within 180 runs_newest node3 && within 120 lab_is_whole; ok "the edit is undone, and a rebooted node rejoins"
 is "$(on node3 cat /etc/corosync/corosync.conf.edited)" "*config_version: 800*" "the edit is saved"
 on node3 sh -c 'sed -i "s/config_version: .*/config_version: 801/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null &&
     lab power off node1 && lab power off node2 && lab power on node1
-soon 60 "*has given node 'node3' a higher*" "without quorum, the doctor of that node reports the edit" on node3 pvecm doctor
+soon 60 "corosync-edited*" "without quorum, the verdict of that node reports the edit" findings node3 corosync-edited node=node3
 on node3 touch -d '-2 minutes' /etc/corosync/corosync.conf && within 120 on node1 touch /etc/pve/from-node1; ok "and the quorum returns by itself"
 lab power on node2 && within 120 lab_is_whole
 for node in node1 node2 node3; do on $node sed -i 's/config_version: .*/config_version: 750/' /etc/corosync/corosync.conf; done

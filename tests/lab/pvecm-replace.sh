@@ -78,7 +78,7 @@ isnt "$(key)" "$old_key" "and a new ticket key"
 # --- the replaced host returns ----------------------------------------------------------------------
 within 120 lab_is_whole && caught_up node3 && lab power off node3 && save_host new && boot_host old
 within 120 node_has_booted node3 && during 15 eval '! node_is_quorate node3'; ok "the old host gets no quorum"
-soon 90 "*removed from the cluster or replaced*" "the doctor says why" run node3 pvecm doctor
+soon 90 keys/missed-here "the verdict says why" findings node3 keys node=node3
 is "$(run node3 pvecm fetch-keys --token "$(on node1 pvecm token)")" "*nother host has replaced this one*exit [!0]*" "it cannot fetch the keys"
 boot_host new && within 120 lab_is_whole && within 60 on node3 touch /etc/pve/from-successor; ok "its successor returns"
 

@@ -29,7 +29,7 @@ is "$(on node1 pvecm recover --lost node2,node3,node9 2>&1)" "*node9 is not a kn
 is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*VM 100 ran on 'node3'*qm recover 100 --node-is-off node3*" "it goes on by force, and names the guest"
 within 60 writes node1; ok "it takes writes"
 isnt "$(on node1 cat /etc/pve/corosync.conf)" "*node2*" "the lost nodes are no members any more"
-is "$(on node1 pvecm doctor)" "*101.conf*has left the cluster*qmrestore*" "the doctor says how to get their VMs back"
+is "$(findings node1 config-reference/vm file remedy)" "*101.conf *has left the cluster*qmrestore*" "the verdict says how to get their VMs back"
 is "$(on node1 qm recover 101 --node-is-off node3 2>&1)" "*has local disks*qmrestore BACKUP 101 --force*" "so does qm recover"
 on node1 sh -c 'qmrestore /mnt/shared/dump/vzdump-qemu-101-*.vma 101 --force && qm start 101' > /dev/null
 ok "a VM of a removed node is restored under its ID"

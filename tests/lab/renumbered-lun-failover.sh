@@ -22,7 +22,7 @@ target_start && n sh -ec "cd $work; cp boot eeee; truncate -s 1M eeee; for f in 
 ok "three HA VMs write to their LUNs" || exit
 
 within 30 unmap 1 && within 30 lab_says io-error state 100 node3 && map 1 bbbb
-soon 30 "*VM 100 is paused*qm disk accept 100*" "the node notices one renumbering" run pvecm doctor
+soon 30 "*qm disk accept 100*" "the node notices one renumbering" findings node1 vm-paused vmid=100 reason remedy command
 is "$(n pvecm preflight maintenance node3)" "*VM 100 will stay on node3*qm disk accept 100*" "the preflight promises no migration"
 is "$(n ha-manager what-if --fail node3 | grep 'VM 100 would not')" "*another disk*" "and what-if no recovery"
 is "$(on node3 qm migrate 100 node2 --online 1 2>&1)" "*another disk*" "a migration is refused"
@@ -31,7 +31,7 @@ lab power off node3 && within 30 unmap 2 && map 2 dddd && within 30 unmap 3 && m
 for vmid in 100 101 102; do within 90 waits $vmid; ok "VM $vmid waits on another node, and HA says why"; done
 during 30 lab_says "" n sh -c 'ha-manager status | grep -w error; true'; ok "no attempt is spent"
 ! writes_to bbbb && ! writes_to dddd && ! writes_to ffff; ok "the other disks are untouched"
-is "$(run pvecm doctor)" "*VM 101 cannot start*qm disk accept 101*" "the doctor says why"
+is "$(findings node1 disk-fault/start vmid=101 reason remedy command)" "*qm disk accept 101*" "the verdict says why"
 
 unmap 1 && map 1 aaaa && within 60 has_booted_again; ok "a VM starts by itself when its disk is back"
 advice() { n ha-manager explain "vm:$1" | grep -oE "qm (disk accept $1 virtio0 [0-9a-f]+|set $1 --virtio0 '[^']*')" | head -1; }

@@ -51,7 +51,7 @@ n sh -c "cp $work/boot $work/own108; truncate -s 1M $work/own108 $work/other108"
     unmap 8 && within 30 lab_says io-error state 108 && within 120 n grep -q '^exit' /run/108.log && map 8 other108
 ok "a migration ends while a LUN is missing"
 same "$(n grep -c 'VM 108 is paused by an I/O error' /var/log/quorate/quorate-lrmd.log)" 1 "its end does not repeat the failed write"
-soon 30 "*VM 108 is paused*" "the doctor still reports the VM" run pvecm doctor
+soon 30 "vm-paused*" "the verdict still reports the VM" findings node1 vm-paused vmid=108
 during 12 is_untouched other108; ok "and the VM does not write to the next disk"
 unmap 8 && map 8 own108 &&
     within 30 lab_says running state 108 "$(guest_node 108)" && on "$(guest_node 108)" qm stop 108

@@ -32,7 +32,7 @@ runs_spoiled() { # VMID [options of the disk]: an idle VM on node1
     guest_create_idle node1 "$vmid" --virtio0 "local:0.01,format=qcow2${2:+,$2}" --start 1 > /dev/null && vm_write node1 "$vmid" 11 &&
         on node1 qm stop "$vmid" && spoil_table node1 && on node1 qm start "$vmid"
 }
-findings() { on node2 pvecm doctor; }
+corrupt_disks() { findings node2 disk-corrupt "vmid=$1" node drive; }
 
 replicated() { # VMID [options of the job]
     vmid=$1

@@ -60,12 +60,12 @@ is "$(on node2 pvesr verify 121-0 2>&1)" "*has damaged qcow2 metadata*" "it chec
 on node2 qm stop 121
 
 runs_spoiled 113 && write_spoiled node1
-soon 30 "*VM 113 on node 'node1' cannot use its disk virtio0*" "the doctor reports a running VM's disk that QEMU has given up" findings
+soon 30 "node1 virtio0" "the verdict reports a running VM's disk that QEMU has given up" corrupt_disks 113
 on node1 qm stop 113
 events=/run/qemu-server/114.qmp-events
 on node1 pkill -STOP -x quorate-lrmd && runs_spoiled 114 && on node1 mv "$events" "$events.hidden"
 on node1 pkill -CONT -x quorate-lrmd && sleep 3 && write_spoiled node1 && on node1 mv "$events.hidden" "$events"
-soon 30 "*VM 114 on node 'node1' cannot use its disk virtio0*" "also if the LRM has missed QEMU's event" findings
+soon 30 "node1 virtio0" "also if the LRM has missed QEMU's event" corrupt_disks 114
 on node1 qm stop 114
 
 replicated 107

@@ -12,7 +12,7 @@ is_intact() { reads "$1" "$vmid 0 8M" "${2:-$disk}"; }
 state_is() { job_has "$1" "$job" ".\"verify-state\" == \"$2\""; }
 sets() { on "$1" pvesr diverged list --output-format json | jq -r ".[] | select(.vmid == $vmid) | $2"; }
 has_intact_set() { is_intact "$1" "$(on "$1" pvesm path "$(sets "$1" '.volumes[-1].kept' | head -1)")"; }
-says_in_doctor() { lab_says "$1" on node3 pvecm doctor; }
+is_finding() { lab_says "$1" findings node3 replication "job=$job" reason; }
 
 start_vm() { # STORAGE [options of the job]: the first 8 MiB have the byte VMID
     guest_create_idle node1 "$vmid" --virtio0 "$1:0.015625,format=raw" > /dev/null &&
@@ -64,7 +64,7 @@ waits() { # [options of the job]
     start_vm small "$@" && fill_small &&
         damage node1 && on node1 pvesr schedule-now "$job" || return
     soon 60 "$remedy" "without space, the repair waits $*" on node1 pvesr status
-    within 30 says_in_doctor "$remedy"; ok "the doctor prints the command too"
+    within 30 is_finding "$remedy"; ok "the verdict prints the command too"
     write '-P 1 9M 64k' && on node1 pvesr schedule-now "$job" && within 60 reads node2 "1 9M 64k"; ok "changes still arrive" || return
     is "$(run node1 qm migrate "$vmid" node2 --online)" "${remedy}exit [!0]*" "the VM does not migrate to that replica"
     is_intact node2; ok "which is intact"
@@ -152,7 +152,7 @@ case_source_checksum() {
     start_vm btrfs && corrupt node1 || return
     is "$(run node1 pvesr verify "$job")" "${remedy}exit [!0]*" "a wrong checksum of the source is found"
     is "$(on node1 pvesr status)" "$remedy" "the status prints the command"
-    within 30 says_in_doctor "$remedy"; ok "and so does the doctor"
+    within 30 is_finding "$remedy"; ok "and so does the verdict"
     write '-P 1 9M 64k' && within 60 on node1 pvesr run "$job" && reads node2 "1 9M 64k" && is_intact node2; ok "runs continue"
     on node1 qm migrate "$vmid" node2 --online > /dev/null && is_intact node2; ok "the VM migrates to the intact replica"
     within 60 job_has node2 "$job" '.target == "node1"' && within 60 on node2 pvesr run "$job" && is_intact node1

@@ -43,7 +43,7 @@ soon 30 "node1 disks current, node2 replica older*" "the replica of a running VM
 lab power off node1
 within 180 ha_has_started node2 100 && label node2 two
 soon 30 "*node 'node1' is offline" "a job whose target is dead is not OK" status node2
-is "$(on node3 pvecm doctor 2>&1)" "*job 100-0 has no usable replica*" "the doctor reports it"
+same "$(findings node3 replication job=100-0)" replication/unusable "the verdict reports it"
 soon 30 "node2 disks current, node1 replica * offline*" "the failed node's disks are listed" summary
 daemons restart cfsd node3
 soon 60 "node2 disks current, node1 replica * offline*" "also when the status keys are lost" summary

@@ -13,18 +13,18 @@ are_equal() { [ "$(on node1 md5sum "$path")" = "$(on node2 md5sum "$path")" ]; }
 fill_and_delete() {
     [ "$(in_guest 'for i in $(seq 16); do dd if=/bin/busybox bs=1M count=1; done > /mnt/data; sync; rm /mnt/data; sync')" = 0 ] && both_use -ge 16
 }
-findings() { on node2 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "replica-discard") | .text'; }
+full_sizes() { findings node2 replica-discard node storage size vmids; }
 
 on node1 qm create 100 --memory 128 --cpu Nehalem --serial0 socket --agent 1 --net0 virtio,bridge=vmbr0 \
     --virtio0 local:0.03125,format=raw --virtio1 local:0.03125,format=raw,discard=on --virtio2 local:0.03125,discard=on,replicate=0 \
     --args "$(guest_boot 100 sh=1 qga=1 | sed 's/initrd.img/initrd-qga.img/')" > /dev/null
 path=$(on node1 pvesm path local:100/vm-100-disk-1.raw)
 on node1 mkfs.ext4 -q -m 0 -O ^has_journal "$path"
-same "$(on node1 pvesr create-local-job 100-0 node2 2>&1)$(findings)" "" "a scheduled job passes discards"
+same "$(on node1 pvesr create-local-job 100-0 node2 2>&1)$(full_sizes)" "" "a scheduled job passes discards"
 is "$(on node1 pvesr update 100-0 --sync 1 2>&1)" "WARN: virtio1: QEMU ignores the guest's discards*" "making it synchronous warns of the replicated disk"
 is "$(on node1 qm set 100 --virtio0 local:100/vm-100-disk-0.raw,discard=on 2>&1)" "*WARN: virtio0: QEMU ignores*" "so does setting discard=on"
 caught_up node2
-is "$(findings)" "*full size of 64M on storage 'local' of node 'node1'. VMs: 100*64M on storage 'local' of node 'node2'*" "the doctor counts both disks on both nodes"
+is "$(full_sizes)" "node1 local 64M 100?node2 local 64M 100" "the verdict counts both disks on both nodes"
 
 on node1 qm disk unlink 100 --idlist virtio2 --force 1 > /dev/null
 on node1 qm start 100 > /dev/null

@@ -6,7 +6,6 @@ lab_up 3 --storage btrfs
 
 write() { on node1 pvesh create /nodes/node1/qemu/100/monitor --command "qemu-io -d virtio0/virtio-backend \"write -q -P $1 0 64k\"" > /dev/null; }
 has_pattern() { on "$1" qemu-io -r -U -f raw -c "read -q -P $2 0 64k" "$path"; }
-findings() { on node3 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "replica-durability") | .text'; }
 remount() { on node2 mount -o "remount,$1" /mnt/btrfs; }
 is_reported() { job_has node1 100-0 ".\"in-sync\" == 1 and has(\"not-durable\") == $1"; }
 stop_flushing() { remount nobarrier && within 60 is_reported true; }
@@ -18,10 +17,10 @@ remount nobarrier
 is "$(on node1 pvesr create-local-job 100-0 node2 --sync 1 2>&1)" "WARN: writes on node 'node2' are not durable: '/mnt/btrfs' is mounted with nobarrier*" \
     "creating the job warns"
 soon 60 "*OK, in sync; the target is not durable: *nobarrier*" "the status reports it" on node1 pvesr status || exit
-soon 30 "*job 100-0 are not durable on node 'node2': *nobarrier" "the doctor reports it" findings
+soon 30 "100-0 node2 *nobarrier" "the verdict reports it" findings node3 replica-durability job node reason
 remount barrier
 within 30 is_reported false; ok "the report ends with the option"
-soon 30 "" "the doctor's too" findings
+soon 30 "" "the verdict's too" findings node3 replica-durability
 stop_flushing; ok "a change during a session is noticed"
 
 # After two checkpoints no dirty bitmap has the write, which the target then loses.

@@ -19,7 +19,7 @@ said=$(run node1 pvesm add restic vault --repository rest:http://ada:hush@127.0.
 [[ $said == *server-secret* && $said != *hush* ]]; ok "credentials in a URL are refused, and not repeated"
 is "$(without_restic pvesm add restic vault --repository $vault --password x)" "*install the package restic*" "a missing restic is named"
 n pvesm add restic vault --repository $vault --password "$password" --password-saved 1; ok "it is added" || exit
-isnt "$(n pvecm doctor 2>&1)" "*password-saved*" "the doctor accepts the confirmation"
+same "$(findings node1 backup-password)" "" "the verdict accepts the confirmation"
 is "$(run node1 pvesm add restic other --repository $vault --password other)" "*wrong password*" "another password does not open it"
 is "$(run node1 pvesm set vault --password other)" "*wrong password*" "and does not replace the right one"
 
@@ -107,7 +107,7 @@ n test -s "$(path_of node1 101 virtio0)"; ok "which leaves the old VM"
 is "$(run node1 pvesm verify vault)" "*is damaged*failed for 1 repository*" "verification finds it"
 content vault | holds 'all(.verification.state == "failed")'; ok "and marks its backups"
 n pvesh create /cluster/backup --id rare --schedule 2099-1-1 --vmid 100 --storage vault
-within 60 lab_says "*VM 100 has no backup: its last one on storage vault is missing or damaged*" n pvecm verdict --all 1 --output-format json; ok "the verdict shows that"
+soon 60 vault "the verdict shows that" findings node1 no-backup vmid=100 name
 n pvesh delete /cluster/backup/rare
 is "$(run node1 vzdump 100 --storage vault)" "*has failed verification: beginning '*.2'*exit 0" "the next backup begins a new repository"
 dumps "$repo.2" virtio0 "$disk" raw; ok "which is complete"

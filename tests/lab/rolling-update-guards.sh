@@ -15,7 +15,7 @@ shows() { soon 180 "$1" "$2" run rolling-update-status; }
 command_runs() { on node2 pgrep -fx 'sleep 999' > /dev/null; }
 task() { on node2 pvesh get /nodes/node2/tasks --source active --typefilter rollingupdate --output-format json | jq -r ".[0].$1"; }
 give_up() { run rolling-update-cancel > /dev/null; on node1 ha-manager crm-command node-maintenance disable node2; }
-is_content() { [[ $(run doctor) != *@(rolling update|in maintenance)* ]]; }
+is_content() { lab_says "" findings node1 'rolling-update|maintenance'; }
 
 for node in $(lab_nodes); do on "$node" ip link add vmbr1 up type bridge; done
 guest_create_idle node2 100 --virtio0 shared:0.03125,format=raw --net0 virtio,bridge=vmbr1 > /dev/null &&
@@ -27,7 +27,7 @@ case_command() {
         "*exceeded its time limit of 2 s*" "a command has a time limit"
     ! command_runs; ok "and is gone afterwards"
     soon 30 "*out1*err2"$'\n'"TASK ERROR*" "its output is in the task's log" on node2 sh -c 'cat /var/log/pve/tasks/*/*rollingupdate*'
-    is "$(run doctor)" "*rolling update has failed on node 'node2'*Node 'node2' is in maintenance*" "the doctor reports what is left"
+    is "$(findings node1 'rolling-update|maintenance' node=node2)" "rolling-update?maintenance" "the verdict reports what is left"
     is "$(run rolling-update-resume --accept 1)" "*nothing to accept*" "a failed command cannot be accepted"
 
     on node1 pvesh create /cluster/rolling-update/resume --timeout 900 > /dev/null && within 60 command_runs &&
@@ -48,7 +48,7 @@ case_damage() {
         "*node2: the update has stopped*link 1 of node 'node2'*" "a lost link stops the update"
     on node3 ip link show vmbr1 > /dev/null && guest_runs_on 100 node1 node3; ok "the next node is untouched, and the VM stays away"
     on node2 ip link set eth1 up
-    soon 120 "" "the link returns" on node2 sh -c 'pvecm doctor | grep -v "rolling update" | grep -i "link 1" || true'
+    soon 120 "" "the link returns" findings node2 'link-down|link'
     is "$(update --nodes node2,node3 --health-timeout 1 --command true)" "*stopped*VM 100 can no longer run on node2*vmbr1*" \
         "the lost bridge stops a new update too"
     on node2 ip link add vmbr1 up type bridge && give_up && within 90 ha_has_started node2 100; ok "the node is repaired"

@@ -9,7 +9,10 @@ declare -A room=([node1]=a [node2]=a [node3]=b [node4]=b) members=([a]='node1 no
 vmids=(100 101 102 103)
 witnessd='quorate-witnessd --state /var/lib/quorate/witness'
 
-findings() { on node1 pvesh get /cluster/failure-domains --output-format json | jq -r '.domains[].findings[].text'; }
+of_domains() {
+    on node1 pvesh get /cluster/failure-domains --output-format json |
+        jq -r '.domains[].findings[] | "\(.kind) \(.domain) \(.votes) \(."cluster-votes") \(.cause)"'
+}
 room_of() { local node; node=$(guest_node "$1"); [[ $node == node? ]] && echo "${room[$node]}"; }
 are_separate() { local one two; one=$(room_of 102) && two=$(room_of 103) && [ "$one" != "$two" ]; }
 is_at_rest() { on "$1" pvesh get /cluster/ha/status/current --output-format json | holds 'all(.[] | select(.type == "service"); .state == "started")'; }
@@ -24,11 +27,11 @@ for node in node2 node3 node4; do
 done
 caught_up node1 node2 node3 node4; ok "a cluster of four" || exit
 is "$(setup node4)" "*nothing to do*" "a second run changes nothing"
-soon 60 "*'room-a' fails: it holds 2 of 4 votes, and the cluster has no witness*" "two equal rooms need a witness" findings
+soon 60 "*domain-votes room-a 2 4 no-witness*" "two equal rooms need a witness" of_domains
 token=$(on node5 sh -c "$witnessd setup 10.77.0.5")
 on node5 sh -c "setsid $witnessd > /var/log/quorate/witness.log 2>&1 &"
 within 30 lab_says '*LISTEN*' on node5 ss -Hltn 'sport = 5407' && on node1 pvecm qdevice setup "$token" > /dev/null 2>&1
-soon 60 "" "with one, there is no finding" findings
+soon 60 "" "with one, there is no finding" of_domains
 
 guest_create_idle node1 100 --virtio0 local:0.004,format=raw --start 1 > /dev/null
 guest_create_idle node4 101 --virtio0 local:0.004,format=raw --start 1 > /dev/null
@@ -42,7 +45,7 @@ lose_room() { # ROOM OTHER
     local lost=$1 other=$2 node plan cut_ms starts load limit_ms took_ms sid to survivors
     read -ra survivors <<< "${members[$other]}"
     within 120 is_at_rest "${survivors[0]}"
-    soon 120 "" "no VM depends on one room" findings
+    soon 120 "" "no VM depends on one room" of_domains
     plan=$(on "${survivors[0]}" ha-manager what-if --fail "domain:room-$lost" --output-format json)
     holds '.quorate and .unplaced == [] and (.moves | length) >= 2' <<< "$plan"; ok "what-if places all VMs of room-$lost"
 

@@ -23,7 +23,7 @@ within 60 status_is io-error;                      ok "the storage is full: it s
 within 60 listed_as io-error;                      ok "and the cluster's list says so"
 soon 30 '*vm-paused*VM 100*'                          "it is notified" on node1 sh -c \
     'pvesh get /cluster/notifications/history --output-format json | jq -r ".[] | [.type // .fields.type, .title] | @text"'
-soon 30 "*VM 100 is paused*"                          "pvecm doctor reports it" on node1 sh -c 'pvecm doctor || true'
+soon 30 vm-paused/io-error                            "the verdict reports it" findings node1 vm-paused vmid=100
 printf 'dir: small\n\tpath /run/small\n\tcontent images\n' | lab exec node1 -- "$(realpath "$QUORATE_BUILD")/quorate-schedd" probe write |
     holds '.active and .avail == 0';               ok "a probe that writes does not take it for lost"
 on node1 rm /run/small/filler

@@ -9,7 +9,7 @@ work=/var/lib/vz/media
 run() { on "$@" 2>&1; echo "exit $?"; }
 quietly() { on "$@" > /dev/null; }
 state() { on "$1" pvesh get "/nodes/$1/storage/$2/status" --output-format json | jq -r '"\(.active) \(.medium // "ok")"'; } # NODE STORAGE
-findings() { on node1 pvesh get /cluster/doctor --output-format json | jq -r --arg id "'$1'" '.findings[] | select(.text | contains($id)) | "\(.kind // .check) \(.remedy)"'; }
+about() { findings node1 'storage|storage-medium|storage-unmarked|storage-is-shared|storage-not-shared' "storage=$1" kind remedy command; }
 insert() { on "$1" mount --bind --mkdir "$work/$2" "$work/$3"; } # NODE DISK STORAGE
 eject() { on "$1" umount -l "$work/$2"; }
 create() { guest_create_idle "$1" "$2" --virtio0 "$3:0.01,format=raw" > /dev/null; } # NODE VMID STORAGE
@@ -28,7 +28,7 @@ same "$(on node1 ls -A $work/data; on node2 ls -A $work/data 2> /dev/null)" "" "
 
 # --- another medium ---------------------------------------------------------------------------------
 insert node1 two data
-soon 30 "*storage-medium *pvesm adopt data --node node1*" "another disk is a finding" findings data
+soon 30 "*storage-medium *pvesm adopt data --node node1*" "another disk is a finding" about data
 on node2 pvesm adopt data --node node1; same "$(state node1 data)" "1 ok" "the printed command adopts it"
 eject node1 data && insert node1 one data && on node1 pvesm adopt data && quietly node1 qm destroy 100
 same "$(on node1 find $work -name 'vm-*')" "" "back on the first disk, the VM is destroyed with its image"
@@ -36,7 +36,7 @@ eject node1 data
 
 # --- a wrong option ---------------------------------------------------------------------------------
 quietly node1 pvesm add dir forgot --path /mnt/shared/forgot --content images && create node1 101 forgot
-soon 30 "storage-is-shared *" "a share without the option is found" findings forgot
+soon 30 "storage-is-shared *" "a share without the option is found" about forgot
 is "$(run node1 pvesr create-local-job 101-0 node2)" "*pvesm set forgot --shared 1*exit [!0]*" "a replication job is refused"
 quietly node1 qm start 101
 is "$(run node1 qm migrate 101 node2 --online --with-local-disks)" "*pvesm set forgot --shared 1*exit [!0]*" "so is a live copy of the disk onto itself"
@@ -47,7 +47,7 @@ quietly node1 pvesm set forgot --shared 1 && quietly node1 qm migrate 101 node2;
 
 quietly node1 pvesm add dir own --path $work/own --content images && create node1 102 own && caught_up node2 &&
     quietly node2 pvesm alloc own 102 vm-102-disk-0.raw 1M && quietly node1 pvesm set own --shared 1
-soon 30 "storage-not-shared *pvesm set own --shared 0" "local directories with the option are found" findings own
+soon 30 "storage-not-shared *pvesm set own --shared 0" "local directories with the option are found" about own
 soon 30 "*each have their own*" "a migration onto the other node's stale file is refused" run node1 qm migrate 102 node2 --dry-run
 [ "${2:-}" != short ] || exit 0
 
@@ -80,7 +80,7 @@ ok "copies of one medium do not count as shared"
 
 on node1 sh -c 'printf "\ndir: typed\n\tpath %s\n\tcontent images\n\tnodes node1\n" "$0" >> /etc/pve/storage.cfg' $work/typed
 soon 30 "1 unproven" "an empty directory that was written by hand is active" state node1 typed
-is "$(findings typed)" "storage-unmarked *" "and listed"
+is "$(about typed)" "storage-unmarked *" "and listed"
 on node1 sh -c 'echo "virtio0: typed:107/vm-107-disk-0.raw" > /etc/pve/qemu-server/107.conf'
 is "$(run node1 qm destroy 107)" "*pvesm adopt typed*exit [!0]*" "it does not prove that a VM's disk is missing"
 quietly node1 pvesm alloc typed 105 '' 1M

@@ -5,8 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 5 --profile steady
 
-findings() { on node5 pvecm doctor --output-format json | jq -r '.findings[].text'; }
-count_lost() { findings | grep -c "bridge 'vmbr0' has no uplink"; }
+count_lost() { findings node5 uplink subject=vmbr0 | grep -c .; }
 uplinks() { local node; for node in "${@:2}"; do lab uplink "$1" "$node"; done; }
 
 guest_create_idle node1 100

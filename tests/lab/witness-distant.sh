@@ -1,5 +1,5 @@
 #!/bin/bash
-# Two nodes with slow disks and a distant witness: the doctor warns, and with the tolerance that it names the survivor's VM is not suspended.
+# Two nodes with slow disks and a distant witness: the verdict warns, and with the tolerance that it names the survivor's VM is not suspended.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/sizes-lib.sh
@@ -20,11 +20,11 @@ done
 
 lab disk slow node1 300; lab disk slow node2 300
 for n in {1..8}; do on node1 sh -c "echo $n > /etc/pve/probe"; done
-soon 90 "*wait for the witness: set 'ha: tolerance=*" "the doctor warns of the witness" on node2 pvecm doctor
+soon 90 "*set 'ha: tolerance=*" "the verdict warns of the witness" findings node2 survivors-suspended reason
 tolerance=$(grep -om1 'tolerance=[0-9]*' <<< "$lab_said")
 on node1 pvesh set /cluster/options --ha "$tolerance"
 within 60 ha_says node2 "times node2: ${tolerance/=/ } s"
-for n in 1 2; do soon 30 "!(*wait for the witness*)" "$tolerance ends the warning on node$n" on "node$n" pvecm doctor; done
+for n in 1 2; do soon 30 "" "$tolerance ends the warning on node$n" findings "node$n" survivors-suspended; done
 
 guest_io node1 101 'write -P 65 0 4k' flush
 lab power off node1
