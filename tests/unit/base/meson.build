@@ -3,3 +3,6 @@ foreach name : ['data_history', 'error', 'format_version', 'hash', 'image_addres
   test('base-' + name, executable('test-base-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: base_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
+test('base-stored_samples', executable('test-base-stored_samples', 'test_stored_samples.c', kwargs: test_build,
+    dependencies: [backup_core_dep, ha_core_dep, replication_core_dep]),
+  suite: 'unit', env: test_env, protocol: 'tap')
