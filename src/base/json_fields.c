@@ -1,6 +1,7 @@
 #include "base/json_fields.h"
 #include <string.h>
 #include "base/json_write.h"
+#include "base/string_list.h"
 
 static int
 read_word(const QJsonField *field, JsonObject *object)
@@ -11,7 +12,7 @@ read_word(const QJsonField *field, JsonObject *object)
     while (field->words[index] != NULL && strcmp(field->words[index], word) != 0) {
         index++;
     }
-    return index;
+    return field->is_closed && field->words[index] == NULL ? 0 : index;
 }
 
 static QTristate
@@ -38,35 +39,66 @@ read_ids(JsonObject *object, const char *name)
     return ids;
 }
 
+static void
+read_int(const QJsonField *field, JsonObject *object, void *value)
+{
+    int64_t number = q_json_int(object, field->name, field->absent);
+
+    number = field->max != 0 ? CLAMP(number, 0, field->max) : number;
+    if (field->size == sizeof(int)) {
+        *(int *)value = (int)number;
+    } else {
+        g_assert(field->size == sizeof number);
+        *(int64_t *)value = number;
+    }
+}
+
+int64_t
+q_json_field_int(const QJsonField *field, const void *value)
+{
+    return field->size == sizeof(int) ? *(const int *)value : *(const int64_t *)value;
+}
+
+static char **
+read_strv(JsonArray *array)
+{
+    char **strings = array != NULL ? g_new0(char *, json_array_get_length(array) + 1) : NULL;
+
+    for (guint i = 0; array != NULL && i < json_array_get_length(array); i++) {
+        strings[i] = g_strdup(q_json_string_at(array, i));
+    }
+    return strings;
+}
+
 /* Room for a field of any type. */
 typedef union {
-    char *string;
-    int64_t integer;
-    uint32_t id;
-    bool boolean;
-    int index;
-    GArray *ids;
-    JsonObject *object;
+    void *pointer;
+    int64_t integers[4];
 } Value;
 
 static void
 read_value(const QJsonField *field, JsonObject *object, void *value)
 {
-    JsonObject *member = q_json_object(object, field->name);
+    JsonNode *member = json_object_get_member(object, field->name);
 
     switch (field->type) {
     case Q_FIELD_STRING:
     case Q_FIELD_TEXT:
-        *(char **)value =
-            g_strdup(q_json_string(object, field->name, field->type == Q_FIELD_TEXT ? "" : NULL));
+        *(char **)value = g_strdup(
+            q_json_string(object, field->name, field->type == Q_FIELD_TEXT ? "" : field->fallback));
         break;
     case Q_FIELD_INT:
-        *(int64_t *)value = q_json_int(object, field->name, field->absent);
+        read_int(field, object, value);
+        break;
+    case Q_FIELD_NUMBER:
+        *(double *)value =
+            member != NULL && JSON_NODE_HOLDS_VALUE(member) ? json_node_get_double(member) : 0;
         break;
     case Q_FIELD_ID:
         *(uint32_t *)value = (uint32_t)q_json_int(object, field->name, 0);
         break;
     case Q_FIELD_BOOL:
+    case Q_FIELD_FLAG:
         *(bool *)value = q_json_bool(object, field->name, false);
         break;
     case Q_FIELD_TRISTATE:
@@ -78,8 +110,19 @@ read_value(const QJsonField *field, JsonObject *object, void *value)
     case Q_FIELD_IDS:
         *(GArray **)value = read_ids(object, field->name);
         break;
+    case Q_FIELD_CODED:
+        g_assert(field->size <= sizeof(Value));
+        field->coding->parse(q_json_string(object, field->name, ""), memset(value, 0, field->size));
+        break;
+    case Q_FIELD_STRV:
+        *(char ***)value = read_strv(q_json_array(object, field->name));
+        break;
+    case Q_FIELD_STRINGS:
+        *(GPtrArray **)value = q_json_strings_of(q_json_array(object, field->name));
+        break;
     case Q_FIELD_OBJECT:
-        *(JsonObject **)value = member != NULL ? json_object_ref(member) : NULL;
+        *(JsonObject **)value =
+            member != NULL && JSON_NODE_HOLDS_OBJECT(member) ? json_node_dup_object(member) : NULL;
         break;
     }
 }
@@ -91,8 +134,33 @@ clear_value(const QJsonField *field, void *value)
         g_clear_pointer((char **)value, g_free);
     } else if (field->type == Q_FIELD_IDS) {
         g_clear_pointer((GArray **)value, g_array_unref);
+    } else if (field->type == Q_FIELD_STRV) {
+        g_clear_pointer((char ***)value, g_strfreev);
+    } else if (field->type == Q_FIELD_STRINGS) {
+        g_clear_pointer((GPtrArray **)value, g_ptr_array_unref);
     } else if (field->type == Q_FIELD_OBJECT) {
         g_clear_pointer((JsonObject **)value, json_object_unref);
+    }
+}
+
+/* Returns: @pointer itself for a type whose value is not a pointer */
+static void *
+copy_pointer(const QJsonField *field, void *pointer)
+{
+    switch (field->type) {
+    case Q_FIELD_STRING:
+    case Q_FIELD_TEXT:
+        return g_strdup(pointer);
+    case Q_FIELD_IDS:
+        return g_array_copy(pointer);
+    case Q_FIELD_STRV:
+        return g_strdupv(pointer);
+    case Q_FIELD_STRINGS:
+        return q_strings_copy(pointer);
+    case Q_FIELD_OBJECT:
+        return json_object_ref(pointer);
+    default:
+        return pointer;
     }
 }
 
@@ -119,6 +187,15 @@ word_node(const char *word)
     return word != NULL && *word != '\0' ? q_json_node_string(word) : NULL;
 }
 
+static JsonNode *
+coded_node(const QJsonField *field, const void *value)
+{
+    bool is_absent = memcmp(value, &(Value){}, field->size) == 0;
+    g_autofree char *text = !is_absent || field->is_required ? field->coding->format(value) : NULL;
+
+    return word_node(text);
+}
+
 /* Returns: (transfer full): NULL for an absent member */
 static JsonNode *
 value_node(const QJsonField *field, const void *value)
@@ -127,9 +204,26 @@ value_node(const QJsonField *field, const void *value)
     case Q_FIELD_STRING:
         return *(char *const *)value != NULL ? q_json_node_string(*(char *const *)value) : NULL;
     case Q_FIELD_TEXT:
-        return word_node(*(char *const *)value);
+        return field->is_required ? q_json_node_string(*(char *const *)value ?: "")
+                                  : word_node(*(char *const *)value);
     case Q_FIELD_INT:
-        return int_node(field, *(const int64_t *)value);
+        return int_node(field, q_json_field_int(field, value));
+    case Q_FIELD_NUMBER:
+        return *(const double *)value != 0 || field->is_required
+                   ? json_node_init_double(json_node_alloc(), *(const double *)value)
+                   : NULL;
+    case Q_FIELD_FLAG:
+        return *(const bool *)value || field->is_required
+                   ? json_node_init_boolean(json_node_alloc(), *(const bool *)value)
+                   : NULL;
+    case Q_FIELD_CODED:
+        return coded_node(field, value);
+    case Q_FIELD_STRV:
+        return *(char **const *)value != NULL
+                   ? q_json_node_array(q_json_strv(*(char **const *)value))
+                   : NULL;
+    case Q_FIELD_STRINGS:
+        return q_json_node_array(q_json_strings(*(GPtrArray *const *)value));
     case Q_FIELD_ID:
         return int_node(field, *(const uint32_t *)value);
     case Q_FIELD_BOOL:
@@ -182,8 +276,9 @@ q_json_fields_write(const QJsonField *fields, const void *record, JsonObject *st
     for (const QJsonField *field = fields; field->name != NULL; field++) {
         const void *value = (const char *)record + field->offset;
         g_autoptr(JsonNode) node = value_node(field, value);
+        bool omits_word = field->type == Q_FIELD_ENUM && !field->is_required;
 
-        if ((stored != NULL || !field->is_required) && is_unchanged(field, object, value, node)) {
+        if ((stored != NULL || omits_word) && is_unchanged(field, object, value, node)) {
             continue;
         }
         if (node != NULL) {
@@ -201,6 +296,59 @@ q_json_fields_clear(const QJsonField *fields, void *record)
     for (const QJsonField *field = fields; field->name != NULL; field++) {
         clear_value(field, (char *)record + field->offset);
     }
+}
+
+void
+q_json_fields_free(const QJsonField *fields, void *record)
+{
+    if (record != NULL) {
+        q_json_fields_clear(fields, record);
+        g_free(record);
+    }
+}
+
+void *
+q_json_fields_new(const QJsonField *fields, JsonObject *object, size_t size)
+{
+    void *record = g_malloc0(size);
+
+    q_json_fields_read(fields, object, record);
+    return record;
+}
+
+void
+q_json_fields_copy(const QJsonField *fields, const void *from, void *to)
+{
+    for (const QJsonField *field = fields; field->name != NULL; field++) {
+        void **value =
+            memcpy((char *)to + field->offset, (const char *)from + field->offset, field->size);
+
+        if (field->size == sizeof *value && *value != NULL) {
+            *value = copy_pointer(field, *value);
+        }
+    }
+}
+
+void *
+q_json_fields_dup(const QJsonField *fields, const void *record, size_t size)
+{
+    void *copy = g_memdup2(record, size);
+
+    if (copy != NULL) {
+        q_json_fields_copy(fields, record, copy);
+    }
+    return copy;
+}
+
+GPtrArray *
+q_json_strings_of(JsonArray *array)
+{
+    GPtrArray *strings = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; array != NULL && i < json_array_get_length(array); i++) {
+        g_ptr_array_add(strings, g_strdup(q_json_string_at(array, i)));
+    }
+    return strings;
 }
 
 GPtrArray *

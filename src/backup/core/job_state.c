@@ -1,10 +1,28 @@
 #include "backup/core/job_state.h"
 #include <string.h>
-#include "base/json.h"
+#include "base/json_fields.h"
 
 enum {
     ERROR_MAX_CHARACTERS = 300,
     CLOCK_SKEW_MAX_S = 60, /* a time further ahead was stored by a wrong clock */
+};
+
+static const QJsonField state_fields[] = {
+    Q_JSON_FIELD(BackupJobState, schedule, "schedule", Q_FIELD_STRING),
+    Q_JSON_FIELD(BackupJobState, since_s, "since", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(BackupJobState, run_s, "run", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(BackupJobState, succeeded, "succeeded", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(BackupJobState, failed, "failed", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(BackupJobState, first_error, "first-error", Q_FIELD_STRING),
+    Q_JSON_FIELD(BackupJobState, result, "result", Q_FIELD_STRING),
+    { 0 },
+};
+
+static const QJsonField pending_fields[] = {
+    Q_JSON_FIELD(BackupPending, vmid, "vmid", Q_FIELD_ID, .is_required = true),
+    Q_JSON_FIELD(BackupPending, tries, "tries", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(BackupPending, node, "node", Q_FIELD_STRING),
+    { 0 },
 };
 
 static void
@@ -29,11 +47,7 @@ parse_pending(GArray *list, JsonNode *node)
     BackupPending pending = { 0 };
 
     if (JSON_NODE_HOLDS_OBJECT(node)) {
-        JsonObject *object = json_node_get_object(node);
-
-        pending.vmid = (uint32_t)q_json_int(object, "vmid", 0);
-        pending.tries = (int)q_json_int(object, "tries", 0);
-        pending.node = g_strdup(q_json_string(object, "node", NULL));
+        q_json_fields_read(pending_fields, json_node_get_object(node), &pending);
     } else if (JSON_NODE_HOLDS_VALUE(node)) {
         pending.vmid = (uint32_t)json_node_get_int(node);
     }
@@ -50,26 +64,12 @@ backup_job_state_parse(const char *text)
     if (object == NULL) {
         return state;
     }
-    state->schedule = g_strdup(q_json_string(object, "schedule", NULL));
-    state->since_s = q_json_int(object, "since", 0);
-    state->run_s = q_json_int(object, "run", 0);
-    state->succeeded = (int)q_json_int(object, "succeeded", 0);
-    state->failed = (int)q_json_int(object, "failed", 0);
-    state->first_error = g_strdup(q_json_string(object, "first-error", NULL));
-    state->result = g_strdup(q_json_string(object, "result", NULL));
+    q_json_fields_read(state_fields, object, state);
     JsonArray *pending = q_json_array(object, "pending");
     for (guint i = 0; pending != NULL && i < json_array_get_length(pending); i++) {
         parse_pending(state->pending, json_array_get_element(pending, i));
     }
     return state;
-}
-
-static void
-set_text(JsonObject *object, const char *name, const char *text)
-{
-    if (text != NULL) {
-        json_object_set_string_member(object, name, text);
-    }
 }
 
 static JsonNode *
@@ -78,26 +78,15 @@ pending_json(const BackupPending *pending)
     if (pending->tries == 0) {
         return q_json_node_int(pending->vmid);
     }
-    JsonObject *object = json_object_new();
-    json_object_set_int_member(object, "vmid", pending->vmid);
-    json_object_set_int_member(object, "tries", pending->tries);
-    set_text(object, "node", pending->node);
-    return q_json_node_object(object);
+    return q_json_node_object(q_json_fields_write(pending_fields, pending, NULL));
 }
 
 char *
 backup_job_state_text(const BackupJobState *state)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state, NULL);
     JsonArray *pending = json_array_new();
 
-    set_text(object, "schedule", state->schedule);
-    json_object_set_int_member(object, "since", state->since_s);
-    json_object_set_int_member(object, "run", state->run_s);
-    json_object_set_int_member(object, "succeeded", state->succeeded);
-    json_object_set_int_member(object, "failed", state->failed);
-    set_text(object, "first-error", state->first_error);
-    set_text(object, "result", state->result);
     for (guint i = 0; i < state->pending->len; i++) {
         json_array_add_element(pending,
                                pending_json(&g_array_index(state->pending, BackupPending, i)));
@@ -110,11 +99,8 @@ void
 backup_job_state_free(BackupJobState *state)
 {
     if (state != NULL) {
-        g_free(state->schedule);
         g_array_unref(state->pending);
-        g_free(state->first_error);
-        g_free(state->result);
-        g_free(state);
+        q_json_fields_free(state_fields, state);
     }
 }
 

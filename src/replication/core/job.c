@@ -1,6 +1,7 @@
 #include "replication/core/job.h"
 #include <string.h>
 #include "base/json.h"
+#include "base/json_fields.h"
 #include "base/property_string.h"
 #include "base/section_fault.h"
 #include "base/section_lines.h"
@@ -276,21 +277,35 @@ replication_jobs_find(GPtrArray *jobs, const char *id)
 
 /* ------------------------------------------------------------------ state */
 
+static const QJsonField state_fields[] = {
+    Q_JSON_FIELD(ReplicationState, last_try_s, "last_try", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, last_sync_s, "last_sync", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, last_iteration_s, "last_iteration", Q_FIELD_INT,
+                 .is_required = true),
+    Q_JSON_FIELD(ReplicationState, last_freeze_s, "last_freeze", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, fail_count, "fail_count", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, told, "told", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, error, "error", Q_FIELD_STRING),
+    Q_JSON_FIELD(ReplicationState, seq, "seq", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, generation, "generation", Q_FIELD_STRING),
+    Q_JSON_FIELD(ReplicationState, sent_bytes, "sent", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, changed_bytes, "changed", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, frozen_ms, "frozen_ms", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, quiesced, "quiesced", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, method, "method", Q_FIELD_STRING),
+    Q_JSON_FIELD(ReplicationState, pid, "pid", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, pid_ticks, "pid_ticks", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, progress, "progress", Q_FIELD_STRING),
+    Q_JSON_FIELD(ReplicationState, reads_all, "reads_all", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(ReplicationState, unchanged, "unchanged", Q_FIELD_STRING),
+    { 0 },
+};
+
 void
 replication_state_clear(ReplicationState *state)
 {
-    g_free(state->error);
-    g_free(state->generation);
-    g_free(state->method);
-    g_free(state->unchanged);
-    g_free(state->progress);
+    q_json_fields_clear(state_fields, state);
     *state = (ReplicationState){ 0 };
-}
-
-static char *
-text_or_null(JsonObject *object, const char *name)
-{
-    return g_strdup(q_json_string(object, name, NULL));
 }
 
 void
@@ -298,30 +313,8 @@ replication_state_read(const char *text, ReplicationState *state)
 {
     g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
 
-    *state = (ReplicationState){ 0 };
-    if (object == NULL) {
-        return;
-    }
-    state->last_try_s = q_json_int(object, "last_try", 0);
-    state->last_sync_s = q_json_int(object, "last_sync", 0);
-    state->last_iteration_s = q_json_int(object, "last_iteration", 0);
-    state->last_freeze_s = q_json_int(object, "last_freeze", 0);
-    state->duration_s = (double)q_json_int(object, "duration_ms", 0) / 1000;
-    state->fail_count = (int)q_json_int(object, "fail_count", 0);
-    state->told = (int)q_json_int(object, "told", 0);
-    state->error = text_or_null(object, "error");
-    state->seq = q_json_int(object, "seq", 0);
-    state->generation = text_or_null(object, "generation");
-    state->sent_bytes = (uint64_t)q_json_int(object, "sent", 0);
-    state->changed_bytes = (uint64_t)q_json_int(object, "changed", 0);
-    state->frozen_ms = q_json_int(object, "frozen_ms", 0);
-    state->quiesced = q_json_bool(object, "quiesced", false);
-    state->method = text_or_null(object, "method");
-    state->pid = (int)q_json_int(object, "pid", 0);
-    state->pid_ticks = (uint64_t)q_json_int(object, "pid_ticks", 0);
-    state->progress = text_or_null(object, "progress");
-    state->reads_all = q_json_bool(object, "reads_all", false);
-    state->unchanged = text_or_null(object, "unchanged");
+    q_json_fields_read(state_fields, object, state);
+    state->duration_s = object != NULL ? (double)q_json_int(object, "duration_ms", 0) / 1000 : 0;
 }
 
 void
@@ -344,39 +337,12 @@ replication_state_interrupt(ReplicationState *state)
     state->error = g_strdup("the run was interrupted");
 }
 
-static void
-put_text(JsonObject *object, const char *name, const char *value)
-{
-    if (value != NULL) {
-        json_object_set_string_member(object, name, value);
-    }
-}
-
 char *
 replication_state_text(const ReplicationState *state)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state, NULL);
 
-    json_object_set_int_member(object, "last_try", state->last_try_s);
-    json_object_set_int_member(object, "last_sync", state->last_sync_s);
-    json_object_set_int_member(object, "last_iteration", state->last_iteration_s);
-    json_object_set_int_member(object, "last_freeze", state->last_freeze_s);
     json_object_set_int_member(object, "duration_ms", (int64_t)(state->duration_s * 1000));
-    json_object_set_int_member(object, "fail_count", state->fail_count);
-    json_object_set_int_member(object, "told", state->told);
-    put_text(object, "error", state->error);
-    json_object_set_int_member(object, "seq", state->seq);
-    put_text(object, "generation", state->generation);
-    json_object_set_int_member(object, "sent", (int64_t)state->sent_bytes);
-    json_object_set_int_member(object, "changed", (int64_t)state->changed_bytes);
-    json_object_set_int_member(object, "frozen_ms", state->frozen_ms);
-    json_object_set_boolean_member(object, "quiesced", state->quiesced);
-    put_text(object, "method", state->method);
-    json_object_set_int_member(object, "pid", state->pid);
-    json_object_set_int_member(object, "pid_ticks", (int64_t)state->pid_ticks);
-    put_text(object, "progress", state->progress);
-    json_object_set_boolean_member(object, "reads_all", state->reads_all);
-    put_text(object, "unchanged", state->unchanged);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }
 

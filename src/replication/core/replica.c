@@ -1,19 +1,62 @@
 #include "replication/core/replica.h"
 #include <string.h>
+#include "base/json_fields.h"
+#include "base/string_list.h"
 #include "replication/core/invariants.h"
 
 static const char *const state_names[] = { "empty", "idle", "receive", "apply", "promoted" };
 /* Earlier releases refuse this state, and so take no half-written image for a replica. */
 #define RESYNC "resync"
 
+static void
+parse_position(const char *text, void *position)
+{
+    *(DataPosition *)position = data_position_parse(text);
+}
+
+static char *
+format_position(const void *position)
+{
+    return data_position_text(*(const DataPosition *)position);
+}
+
+static const QJsonCoding position_coding = { parse_position, format_position };
+
+static const QJsonField generation_fields[] = {
+    Q_JSON_FIELD(ReplicaGeneration, seq, "seq", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicaGeneration, id, "id", Q_FIELD_STRING),
+    Q_JSON_FIELD(ReplicaGeneration, time_s, "time", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ReplicaGeneration, serial, "serial", Q_FIELD_INT),
+    Q_JSON_FIELD(ReplicaGeneration, position, "position", Q_FIELD_CODED,
+                 .coding = &position_coding),
+    Q_JSON_FIELD(ReplicaGeneration, volumes, "volumes", Q_FIELD_STRINGS),
+    Q_JSON_FIELD(ReplicaGeneration, staged, "staged", Q_FIELD_OBJECT),
+    { 0 },
+};
+
+static const QJsonField replica_fields[] = {
+    Q_JSON_FIELD(Replica, job, "job", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(Replica, vmid, "vmid", Q_FIELD_ID, .is_required = true),
+    Q_JSON_FIELD(Replica, source, "source", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(Replica, changed_s, "changed", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Replica, missed, "missed", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Replica, serial, "serial", Q_FIELD_INT),
+    Q_JSON_FIELD(Replica, vm_created_s, "vm-created", Q_FIELD_INT),
+    Q_JSON_FIELD(Replica, snapshots_serial, "snapshots-serial", Q_FIELD_INT),
+    Q_JSON_FIELD(Replica, session, "session", Q_FIELD_STRING),
+    Q_JSON_FIELD(Replica, in_session, "in-session", Q_FIELD_FLAG),
+    Q_JSON_FIELD(Replica, found, "found", Q_FIELD_FLAG),
+    Q_JSON_FIELD(Replica, accepted, "accepted", Q_FIELD_FLAG),
+    Q_JSON_FIELD(Replica, marks, "marks", Q_FIELD_OBJECT),
+    { 0 },
+};
+
 /* ------------------------------------------------------------------ generations */
 
 static void
 generation_clear(ReplicaGeneration *generation)
 {
-    g_free(generation->id);
-    g_clear_pointer(&generation->volumes, g_ptr_array_unref);
-    g_clear_pointer(&generation->staged, json_object_unref);
+    q_json_fields_clear(generation_fields, generation);
     *generation = (ReplicaGeneration){ 0 };
 }
 
@@ -22,17 +65,6 @@ generation_reset(ReplicaGeneration *generation)
 {
     generation_clear(generation);
     generation->volumes = g_ptr_array_new_with_free_func(g_free);
-}
-
-static GPtrArray *
-copy_volumes(GPtrArray *volumes)
-{
-    GPtrArray *copy = g_ptr_array_new_with_free_func(g_free);
-
-    for (guint i = 0; i < volumes->len; i++) {
-        g_ptr_array_add(copy, g_strdup(volumes->pdata[i]));
-    }
-    return copy;
 }
 
 static bool
@@ -53,60 +85,19 @@ take_out(GPtrArray *volumes, const char *volid)
     return true;
 }
 
-static void
-volumes_read(JsonObject *object, GPtrArray *volumes)
-{
-    JsonArray *names = q_json_array(object, "volumes");
-
-    for (guint i = 0; names != NULL && i < json_array_get_length(names); i++) {
-        g_ptr_array_add(volumes, g_strdup(q_json_string_at(names, i)));
-    }
-}
-
+/* @object: (nullable) */
 static void
 generation_read(JsonObject *object, ReplicaGeneration *generation)
 {
-    if (object == NULL) {
-        return;
-    }
-    generation->seq = q_json_int(object, "seq", 0);
-    generation->id = g_strdup(q_json_string(object, "id", NULL));
-    generation->time_s = q_json_int(object, "time", 0);
-    generation->serial = q_json_int(object, "serial", 0);
-    generation->position = data_position_parse(q_json_string(object, "position", NULL));
-    volumes_read(object, generation->volumes);
-    if (q_json_object(object, "staged") != NULL) {
-        generation->staged = json_object_ref(q_json_object(object, "staged"));
-    }
+    generation_clear(generation);
+    q_json_fields_read(generation_fields, object, generation);
 }
 
-static JsonObject *
-generation_json(const ReplicaGeneration *generation)
+static void
+put_generation(JsonObject *object, const char *name, const ReplicaGeneration *generation)
 {
-    JsonObject *object = json_object_new();
-    JsonArray *volumes = json_array_new();
-
-    json_object_set_int_member(object, "seq", generation->seq);
-    if (generation->id != NULL) {
-        json_object_set_string_member(object, "id", generation->id);
-    }
-    json_object_set_int_member(object, "time", generation->time_s);
-    if (generation->position.branch != 0) {
-        g_autofree char *position = data_position_text(generation->position);
-
-        json_object_set_string_member(object, "position", position);
-    }
-    if (generation->serial != 0) {
-        json_object_set_int_member(object, "serial", generation->serial);
-    }
-    for (guint i = 0; i < generation->volumes->len; i++) {
-        json_array_add_string_element(volumes, generation->volumes->pdata[i]);
-    }
-    json_object_set_array_member(object, "volumes", volumes);
-    if (generation->staged != NULL) {
-        json_object_set_object_member(object, "staged", json_object_ref(generation->staged));
-    }
-    return object;
+    json_object_set_object_member(object, name,
+                                  q_json_fields_write(generation_fields, generation, NULL));
 }
 
 /* ------------------------------------------------------------------ the record */
@@ -147,9 +138,7 @@ void
 replica_record_free(Replica *replica)
 {
     if (replica != NULL) {
-        g_free(replica->job);
-        g_free(replica->source);
-        g_free(replica->session);
+        q_json_fields_clear(replica_fields, replica);
         generation_clear(&replica->now);
         generation_clear(&replica->next);
         g_ptr_array_unref(replica->partial);
@@ -157,7 +146,6 @@ replica_record_free(Replica *replica)
         json_object_unref(replica->labels);
         json_object_unref(replica->uuids);
         json_object_unref(replica->faults);
-        g_clear_pointer(&replica->marks, json_object_unref);
         g_free(replica);
     }
 }
@@ -171,33 +159,21 @@ replica_parse(const char *text, GError **error)
     if (object == NULL) {
         return NULL;
     }
-    replica = replica_record_new(q_json_string(object, "job", ""),
-                                 (uint32_t)q_json_int(object, "vmid", 0));
-    replica->source = g_strdup(q_json_string(object, "source", ""));
-    replica->changed_s = q_json_int(object, "changed", 0);
-    replica->missed = (int)q_json_int(object, "missed", 0);
-    replica->serial = q_json_int(object, "serial", 0);
-    replica->vm_created_s = q_json_int(object, "vm-created", 0);
-    replica->snapshots_serial = q_json_int(object, "snapshots-serial", 0);
+    replica = replica_record_new(NULL, 0);
+    q_json_fields_read(replica_fields, object, replica);
     generation_read(q_json_object(object, "now"), &replica->now);
     generation_read(q_json_object(object, "next"), &replica->next);
     if (q_json_object(object, "partial") != NULL) {
-        volumes_read(q_json_object(object, "partial"), replica->partial);
+        g_ptr_array_extend_and_steal(
+            replica->partial,
+            q_json_strings_of(q_json_array(q_json_object(object, "partial"), "volumes")));
     }
-    replica->session = g_strdup(q_json_string(object, "session", NULL));
-    replica->in_session = q_json_bool(object, "in-session", false);
-    replica->found = q_json_bool(object, "found", false);
     set_table(&replica->labels, q_json_object(object, "labels"));
     set_table(&replica->uuids, q_json_object(object, "uuids"));
     set_table(&replica->faults, q_json_object(object, "faults"));
-    replica->accepted = q_json_bool(object, "accepted", false);
-    if (q_json_object(object, "marks") != NULL) {
-        replica->marks = json_object_ref(q_json_object(object, "marks"));
-    }
     const char *state = q_json_string(object, "state", "");
     if (strcmp(state, RESYNC) == 0 && q_json_object(object, "undo") != NULL) {
-        replica->undo = g_ptr_array_new_with_free_func(g_free);
-        volumes_read(q_json_object(object, "undo"), replica->undo);
+        replica->undo = q_json_strings_of(q_json_array(q_json_object(object, "undo"), "volumes"));
         state = state_names[REPLICA_RECEIVE];
     }
     const ReplicaGeneration *next = &replica->next;
@@ -219,54 +195,25 @@ replica_parse(const char *text, GError **error)
 char *
 replica_text(const Replica *replica)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(replica_fields, replica, NULL);
 
-    json_object_set_string_member(object, "job", replica->job);
-    json_object_set_int_member(object, "vmid", replica->vmid);
-    json_object_set_string_member(object, "source", replica->source != NULL ? replica->source : "");
     json_object_set_string_member(object, "state",
                                   replica->undo != NULL ? RESYNC : state_names[replica->state]);
-    json_object_set_int_member(object, "changed", replica->changed_s);
-    json_object_set_int_member(object, "missed", replica->missed);
-    if (replica->serial != 0) {
-        json_object_set_int_member(object, "serial", replica->serial);
-    }
-    if (replica->vm_created_s != 0) {
-        json_object_set_int_member(object, "vm-created", replica->vm_created_s);
-    }
-    if (replica->snapshots_serial != 0) {
-        json_object_set_int_member(object, "snapshots-serial", replica->snapshots_serial);
-    }
     if (replica->now.seq > 0) {
-        json_object_set_object_member(object, "now", generation_json(&replica->now));
+        put_generation(object, "now", &replica->now);
     }
     if (replica->state == REPLICA_RECEIVE || replica->state == REPLICA_APPLY) {
-        json_object_set_object_member(object, "next", generation_json(&replica->next));
+        put_generation(object, "next", &replica->next);
     }
     if (replica->partial->len > 0) {
-        ReplicaGeneration partial = { .volumes = replica->partial };
-        json_object_set_object_member(object, "partial", generation_json(&partial));
+        put_generation(object, "partial", &(ReplicaGeneration){ .volumes = replica->partial });
     }
     if (replica->undo != NULL) {
-        ReplicaGeneration undo = { .volumes = replica->undo };
-        json_object_set_object_member(object, "undo", generation_json(&undo));
-    }
-    q_json_set_optional(object, "session", replica->session);
-    if (replica->in_session) {
-        json_object_set_boolean_member(object, "in-session", TRUE);
+        put_generation(object, "undo", &(ReplicaGeneration){ .volumes = replica->undo });
     }
     put_table(object, "labels", replica->labels);
     put_table(object, "uuids", replica->uuids);
     put_table(object, "faults", replica->faults);
-    if (replica->found) {
-        json_object_set_boolean_member(object, "found", TRUE);
-    }
-    if (replica->accepted) {
-        json_object_set_boolean_member(object, "accepted", TRUE);
-    }
-    if (replica->marks != NULL) {
-        json_object_set_object_member(object, "marks", json_object_ref(replica->marks));
-    }
     return q_json_object_text(object, Q_JSON_PRETTY);
 }
 
@@ -443,7 +390,7 @@ replica_inherit(Replica *replica, const Replica *old)
                                             .time_s = old->now.time_s,
                                             .serial = old->now.serial,
                                             .position = old->now.position,
-                                            .volumes = copy_volumes(old->now.volumes) };
+                                            .volumes = q_strings_copy(old->now.volumes) };
         g_free(replica->source);
         replica->source = g_strdup(old->source);
         g_clear_pointer(&replica->marks, json_object_unref);
@@ -473,7 +420,7 @@ replica_begin(Replica *replica, const char *source, GPtrArray *volumes)
     g_free(replica->source);
     replica->source = g_strdup(source);
     generation_clear(&replica->next);
-    replica->next.volumes = copy_volumes(volumes);
+    replica->next.volumes = q_strings_copy(volumes);
     for (guint i = 0; i < volumes->len; i++) {
         replica_add_partial(replica, volumes->pdata[i]);
     }
@@ -513,7 +460,7 @@ replica_begin_undo(Replica *replica, GPtrArray *volids)
     bool was_consistent = is_consistent(replica);
 
     g_assert(replica->state == REPLICA_RECEIVE && replica->undo == NULL);
-    replica->undo = copy_volumes(volids);
+    replica->undo = q_strings_copy(volids);
     replica->in_session = true;
     assert_invariants(replica, was_consistent);
 }
@@ -629,7 +576,7 @@ void
 replica_accept(Replica *replica, GPtrArray *volumes, int64_t time_s)
 {
     g_assert(replica_duty(replica) == REPLICA_NOTHING_TO_DO);
-    GPtrArray *accepted = copy_volumes(volumes);
+    GPtrArray *accepted = q_strings_copy(volumes);
 
     g_clear_pointer(&replica->now.volumes, g_ptr_array_unref);
     replica->now.volumes = accepted;

@@ -1,4 +1,5 @@
 #include "replication/core/sync.h"
+#include "base/json_fields.h"
 #include "base/shared_record.h"
 #include "replication/core/invariants.h"
 
@@ -6,19 +7,23 @@ enum { RETRY_DOUBLINGS = 5 };
 
 /* ------------------------------------------------------------------ the committed record */
 
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(SyncRecord, in_sync, "in-sync", Q_FIELD_BOOL, .is_required = true),
+    Q_JSON_FIELD(SyncRecord, since_s, "since", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(SyncRecord, job, "job", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, source, "source", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, target, "target", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, target_boot, "target-boot", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, start_id, "start-id", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, session, "session", Q_FIELD_STRING),
+    Q_JSON_FIELD(SyncRecord, reason, "reason", Q_FIELD_STRING),
+    { 0 },
+};
+
 void
 sync_record_free(SyncRecord *record)
 {
-    if (record != NULL) {
-        g_free(record->job);
-        g_free(record->source);
-        g_free(record->target);
-        g_free(record->target_boot);
-        g_free(record->start_id);
-        g_free(record->session);
-        g_free(record->reason);
-        g_free(record);
-    }
+    q_json_fields_free(fields, record);
 }
 
 char *
@@ -38,33 +43,17 @@ sync_record_parse(const char *text)
         record->reason = g_strdup("its record in /etc/pve/" SYNC_RECORD_DIR " was damaged");
         return record;
     }
-    record->job = g_strdup(q_json_string(object, "job", NULL));
-    record->source = g_strdup(q_json_string(object, "source", NULL));
-    record->target = g_strdup(q_json_string(object, "target", NULL));
-    record->target_boot = g_strdup(q_json_string(object, "target-boot", NULL));
-    record->start_id = g_strdup(q_json_string(object, "start-id", NULL));
-    record->session = g_strdup(q_json_string(object, "session", NULL));
-    record->reason = g_strdup(q_json_string(object, "reason", NULL));
-    record->since_s = q_json_int(object, "since", 0);
-    record->in_sync = q_json_bool(object, "in-sync", false) && record->source != NULL
-                      && record->target != NULL && record->session != NULL;
+    q_json_fields_read(fields, object, record);
+    record->in_sync = record->in_sync && record->source != NULL && record->target != NULL
+                      && record->session != NULL;
     return record;
 }
 
 char *
 sync_record_text(const SyncRecord *record)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, record, NULL);
 
-    json_object_set_int_member(object, "in-sync", record->in_sync);
-    json_object_set_int_member(object, "since", record->since_s);
-    q_json_set_optional(object, "job", record->job);
-    q_json_set_optional(object, "source", record->source);
-    q_json_set_optional(object, "target", record->target);
-    q_json_set_optional(object, "target-boot", record->target_boot);
-    q_json_set_optional(object, "start-id", record->start_id);
-    q_json_set_optional(object, "session", record->session);
-    q_json_set_optional(object, "reason", record->reason);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 

@@ -1,7 +1,23 @@
 #include "replication/core/verification.h"
 #include <string.h>
+#include "base/json_fields.h"
 #include "base/shared_record.h"
 #include "replication/core/calendar.h"
+
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(Verification, target, "target", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(Verification, source, "source", Q_FIELD_STRING),
+    Q_JSON_FIELD(Verification, started_s, "started", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Verification, scheduled_s, "scheduled", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Verification, differing_bytes, "differing", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Verification, error, "error", Q_FIELD_STRING),
+    Q_JSON_FIELD(Verification, replica_unreadable, "replica-unreadable", Q_FIELD_BOOL,
+                 .is_required = true),
+    Q_JSON_FIELD(Verification, waits, "waits", Q_FIELD_STRING),
+    Q_JSON_FIELD(Verification, forced, "forced", Q_FIELD_BOOL, .is_required = true),
+    Q_JSON_FIELD(Verification, is_lost, "lost", Q_FIELD_BOOL, .is_required = true),
+    { 0 },
+};
 
 static void
 damaged_free(gpointer data)
@@ -17,10 +33,7 @@ void
 verification_free(Verification *record)
 {
     if (record != NULL) {
-        g_free(record->target);
-        g_free(record->source);
-        g_free(record->error);
-        g_free(record->waits);
+        q_json_fields_clear(fields, record);
         g_ptr_array_unref(record->source_damaged);
         g_ptr_array_unref(record->damaged);
         g_free(record);
@@ -161,22 +174,13 @@ parse_stored(const char *text)
 {
     bool is_damaged = false;
     g_autoptr(JsonObject) object = shared_record_parse(text, "target", &is_damaged);
-    Verification *record = g_new0(Verification, 1);
+    Verification *record = q_json_fields_new(fields, object, sizeof *record);
 
-    record->target = g_strdup(q_json_string(object, "target", ""));
-    record->source = g_strdup(q_json_string(object, "source", NULL));
-    record->scheduled_s = q_json_int(object, "scheduled", 0);
-    record->started_s = q_json_int(object, "started", 0);
-    record->differing_bytes = (uint64_t)q_json_int(object, "differing", 0);
-    record->error = g_strdup(q_json_string(object, "error", NULL));
     record->damaged = parse_volumes(object, "damaged");
     record->source_damaged = parse_volumes(object, "source-damaged");
-    record->is_lost = is_damaged || q_json_bool(object, "lost", false);
-    /* A record of 0.4.0 lacks the members below, which can only make a repair more careful. */
+    record->is_lost |= is_damaged;
+    /* A record of 0.4.0 lacks this member, which can only make a repair more careful. */
     record->disputed = verification_needs_repair(record) && q_json_bool(object, "disputed", true);
-    record->replica_unreadable = q_json_bool(object, "replica-unreadable", false);
-    record->waits = g_strdup(q_json_string(object, "waits", NULL));
-    record->forced = q_json_bool(object, "forced", false);
     return record;
 }
 
@@ -273,20 +277,11 @@ volumes_json(const GPtrArray *list)
 char *
 verification_text(const Verification *record)
 {
-    g_autoptr(JsonObject) object = q_json_with_string("target", record->target);
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, record, NULL);
 
-    q_json_set_optional(object, "source", record->source);
-    json_object_set_int_member(object, "started", record->started_s);
-    json_object_set_int_member(object, "scheduled", record->scheduled_s);
-    json_object_set_int_member(object, "differing", (int64_t)record->differing_bytes);
-    q_json_set_optional(object, "error", record->error);
     json_object_set_object_member(object, "damaged", volumes_json(record->damaged));
     json_object_set_object_member(object, "source-damaged", volumes_json(record->source_damaged));
     json_object_set_int_member(object, "disputed", record->disputed || !record->replica_unreadable);
-    json_object_set_int_member(object, "replica-unreadable", record->replica_unreadable);
-    q_json_set_optional(object, "waits", record->waits);
-    json_object_set_int_member(object, "forced", record->forced);
-    json_object_set_int_member(object, "lost", record->is_lost);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 

@@ -23,10 +23,7 @@ static const QJsonField fields[] = {
 void
 disk_fault_free(DiskFault *fault)
 {
-    if (fault != nullptr) {
-        q_json_fields_clear(fields, fault);
-        g_free(fault);
-    }
+    q_json_fields_free(fields, fault);
 }
 
 GPtrArray *

@@ -83,11 +83,47 @@ test_read(void)
     q_json_fields_clear(fields, &record);
 }
 
+static void
+test_copy(void)
+{
+    typedef struct {
+        int small;
+        double number;
+        bool flag;
+        Colour colour;
+        char *string, **strv;
+        GPtrArray *strings;
+    } Other;
+    static const QJsonField other[] = {
+        Q_JSON_FIELD(Other, small, "i", Q_FIELD_INT, .max = 9),
+        Q_JSON_FIELD(Other, number, "n", Q_FIELD_NUMBER),
+        Q_JSON_FIELD(Other, flag, "f", Q_FIELD_FLAG),
+        Q_JSON_FIELD(Other, colour, "c", Q_FIELD_ENUM, .words = colours, .is_closed = true),
+        Q_JSON_FIELD(Other, string, "s", Q_FIELD_STRING, .fallback = "x"),
+        Q_JSON_FIELD(Other, strv, "v", Q_FIELD_STRV),
+        Q_JSON_FIELD(Other, strings, "l", Q_FIELD_STRINGS),
+        { 0 },
+    };
+    g_autoptr(JsonObject) object =
+        parse("{'i':1099511627776,'n':0.5,'f':1,'c':'blue','v':['a',1]}");
+    Other *record = q_json_fields_new(other, object, sizeof *record);
+    Other *copy = q_json_fields_dup(other, record, sizeof *record);
+
+    q_json_fields_free(other, record);
+    g_autoptr(JsonObject) written = q_json_fields_write(other, copy, NULL);
+    g_autofree char *text = q_json_object_text(written, Q_JSON_COMPACT);
+    g_assert_cmpstr(g_strdelimit(text, "\"", '\''), ==,
+                    "{'f':true,'i':9,'l':[],'n':0.5,'s':'x','v':['a','']}");
+    g_assert_cmpint(copy->colour, ==, NO_COLOUR);
+    q_json_fields_free(other, copy);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/json-fields/read", test_read);
     g_test_add_func("/json-fields/write", test_write);
+    g_test_add_func("/json-fields/copy", test_copy);
     return g_test_run();
 }

@@ -2,6 +2,31 @@
 #include <string.h>
 #include "ha/core/model/json_out.h"
 
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(Crm, state, "state", Q_FIELD_INT, .max = CRM_LOST_MANAGER_LOCK,
+                 .is_required = true),
+    Q_JSON_FIELD(Crm, shutdown_requested, "shutdown_requested", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, disarmed, "disarmed", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, idle_rounds, "idle_rounds", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, lease.generation, "generation", Q_FIELD_CODED,
+                 .coding = &ha_generation_coding),
+    Q_JSON_FIELD(Crm, has_lease, "has_lease", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, has_asked, "has_asked", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, has_counted, "has_counted", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, wake_ms, "wake_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, master_lost_ms, "master_lost_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, quiet_version, "quiet_version", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, settled, "settled", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, imbalance_rounds, "imbalance_rounds", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, groups_rounds, "groups_rounds", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, mode, "mode", Q_FIELD_STRING),
+    Q_JSON_FIELD(Crm, uids, "uids", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, brake, "brake", Q_FIELD_STRING),
+    Q_JSON_FIELD(Crm, commit_id, "commit_id", Q_FIELD_INT),
+    { 0 },
+};
+static_assert(CRM_WAIT_FOR_QUORUM == 0);
+
 static void
 put_time(GString *out, const char *name, HaTime time)
 {
@@ -23,41 +48,15 @@ put_times(GString *out, const char *name, GHashTable *times)
     g_string_append_c(out, '}');
 }
 
-static void
-put_set(GString *out, const char *name, GHashTable *set)
-{
-    g_autoptr(GPtrArray) keys = q_sorted_keys(set);
-
-    ha_put_name(out, name);
-    g_string_append_c(out, '[');
-    for (guint i = 0; i < keys->len; i++) {
-        if (i > 0)
-            g_string_append_c(out, ',');
-        ha_put_text(out, keys->pdata[i]);
-    }
-    g_string_append_c(out, ']');
-}
-
 char *
 crm_memory_text(const Crm *crm)
 {
     GString *out = g_string_new("{");
 
-    ha_put_int(out, "state", crm->state, -1);
-    ha_put_int(out, "shutdown_requested", crm->shutdown_requested, 0);
-    ha_put_int(out, "disarmed", crm->disarmed, 0);
-    ha_put_int(out, "idle_rounds", crm->idle_rounds, 0);
-    ha_put_generation(out, "generation", crm->lease.generation);
+    ha_put_fields(out, fields, crm);
     put_time(out, "heard", crm->lease.heard);
-    ha_put_int(out, "has_lease", crm->has_lease, 0);
     put_time(out, "asked", crm->asked);
-    ha_put_int(out, "has_asked", crm->has_asked, 0);
     put_time(out, "counted", crm->counted);
-    ha_put_int(out, "has_counted", crm->has_counted, 0);
-    ha_put_int(out, "wake_ms", crm->wake_ms, 0);
-    ha_put_int(out, "master_lost_ms", crm->master_lost_ms, 0);
-    ha_put_int(out, "quiet_version", (int64_t)crm->quiet_version, 0);
-    ha_put_int(out, "settled", crm->settled, 0);
     put_times(out, "last_seen", crm->last_seen);
     if (crm->uplinks != NULL)
         put_times(out, "uplinks", crm->uplinks);
@@ -69,18 +68,12 @@ crm_memory_text(const Crm *crm)
     ha_put_string(out, "rules", crm->rules_text);
     ha_put_string(out, "groups", crm->groups_text);
     ha_put_int(out, "resources", (int64_t)crm->resources_version, 0);
-    ha_put_int(out, "imbalance_rounds", crm->imbalance_rounds, 0);
-    ha_put_int(out, "groups_rounds", crm->groups_rounds, 0);
-    ha_put_string(out, "mode", crm->mode);
-    ha_put_int(out, "uids", (int64_t)crm->uids, 0);
-    put_set(out, "unplaced", crm->unplaced);
-    ha_put_string(out, "brake", crm->brake);
+    ha_put_set(out, "unplaced", crm->unplaced);
     crm_resign_put(crm, out);
     commit_parts_put(&crm->parts, out);
     crm_silent_put(crm, out);
     crm_returned_put(crm, out);
     crm_power_put(crm, out);
-    ha_put_int(out, "commit_id", (int64_t)crm->commit_id, 0);
     return g_string_free(g_string_append_c(out, '}'), FALSE);
 }
 
@@ -148,30 +141,12 @@ Crm *
 crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
 {
     Crm *crm = crm_new(env);
-    int64_t state = q_json_int(memory, "state", CRM_WAIT_FOR_QUORUM);
 
-    crm->state = CLAMP(state, CRM_WAIT_FOR_QUORUM, CRM_LOST_MANAGER_LOCK);
-    crm->shutdown_requested = q_json_bool(memory, "shutdown_requested", false);
-    crm->disarmed = q_json_bool(memory, "disarmed", false);
-    crm->idle_rounds = (int)q_json_int(memory, "idle_rounds", 0);
-    ha_generation_parse(q_json_string(memory, "generation", NULL), &crm->lease.generation);
+    q_json_fields_clear(fields, crm);
+    q_json_fields_read(fields, memory, crm);
     crm->lease.heard = get_time(memory, "heard");
-    crm->has_lease = q_json_bool(memory, "has_lease", false);
     crm->asked = get_time(memory, "asked");
-    crm->has_asked = q_json_bool(memory, "has_asked", false);
     crm->counted = get_time(memory, "counted");
-    crm->has_counted = q_json_bool(memory, "has_counted", false);
-    crm->wake_ms = q_json_int(memory, "wake_ms", 0);
-    crm->master_lost_ms = q_json_int(memory, "master_lost_ms", 0);
-    crm->quiet_version = (uint64_t)q_json_int(memory, "quiet_version", 0);
-    crm->settled = q_json_bool(memory, "settled", false);
-    crm->imbalance_rounds = (int)q_json_int(memory, "imbalance_rounds", 0);
-    crm->groups_rounds = (int)q_json_int(memory, "groups_rounds", 0);
-    g_free(crm->mode);
-    crm->mode = g_strdup(q_json_string(memory, "mode", NULL));
-    crm->uids = (uint64_t)q_json_int(memory, "uids", 0);
-    crm->brake = g_strdup(q_json_string(memory, "brake", NULL));
-    crm->commit_id = (uint64_t)q_json_int(memory, "commit_id", 0);
     restore_tables(crm, memory);
     crm_resign_restore(crm, memory);
     commit_parts_restore(&crm->parts, memory);

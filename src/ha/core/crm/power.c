@@ -27,13 +27,26 @@ struct CrmPower {
     bool lied;        /* said already */
 };
 
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(CrmPower, boot, "boot", Q_FIELD_TEXT),
+    Q_JSON_FIELD(CrmPower, manager, "manager", Q_FIELD_CODED, .coding = &ha_generation_coding),
+    Q_JSON_FIELD(CrmPower, deadline_s, "deadline_s", Q_FIELD_INT),
+    Q_JSON_FIELD(CrmPower, id, "id", Q_FIELD_INT),
+    Q_JSON_FIELD(CrmPower, proposed, "proposed", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CrmPower, own, "own", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CrmPower, seen_ms, "seen_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(CrmPower, again_ms, "again_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(CrmPower, begun, "begun", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CrmPower, ending, "ending", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CrmPower, lied_ms, "lied_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(CrmPower, lied, "lied", Q_FIELD_BOOL),
+    { 0 },
+};
+
 void
 crm_power_free(gpointer data)
 {
-    CrmPower *run = data;
-
-    g_free(run->boot);
-    g_free(run);
+    q_json_fields_free(fields, data);
 }
 
 static bool
@@ -532,24 +545,9 @@ crm_power_put(const Crm *crm, GString *out)
 
     ha_put_name(out, "power");
     g_string_append_c(out, '{');
-    for (guint i = 0; i < nodes->len; i++) {
-        const CrmPower *run = g_hash_table_lookup(crm->power, nodes->pdata[i]);
-        ha_put_name(out, nodes->pdata[i]);
-        g_string_append_c(out, '{');
-        ha_put_string(out, "boot", run->boot);
-        ha_put_generation(out, "manager", run->manager);
-        ha_put_int(out, "deadline_s", run->deadline_s, 0);
-        ha_put_int(out, "id", (int64_t)run->id, 0);
-        ha_put_int(out, "proposed", run->proposed, 0);
-        ha_put_int(out, "own", run->own, 0);
-        ha_put_int(out, "seen_ms", run->seen_ms, 0);
-        ha_put_int(out, "again_ms", run->again_ms, 0);
-        ha_put_int(out, "begun", run->begun, 0);
-        ha_put_int(out, "ending", run->ending, 0);
-        ha_put_int(out, "lied_ms", run->lied_ms, 0);
-        ha_put_int(out, "lied", run->lied, 0);
-        g_string_append_c(out, '}');
-    }
+    for (guint i = 0; i < nodes->len; i++)
+        ha_put_record(out, nodes->pdata[i], fields,
+                      g_hash_table_lookup(crm->power, nodes->pdata[i]));
     g_string_append_c(out, '}');
 }
 
@@ -560,19 +558,8 @@ crm_power_restore(Crm *crm, JsonObject *object)
 
     for (GList *item = nodes; item != NULL; item = item->next) {
         JsonObject *row = q_json_object(object, item->data);
-        HaGeneration manager = { 0, 0 };
-        if (row == NULL)
-            continue;
-        ha_generation_parse(q_json_string(row, "manager", NULL), &manager);
-        CrmPower *run = know_run(crm, item->data, q_json_string(row, "boot", ""), manager,
-                                 q_json_int(row, "deadline_s", 0), q_json_int(row, "seen_ms", 0));
-        run->id = (uint64_t)q_json_int(row, "id", 0);
-        run->proposed = q_json_bool(row, "proposed", false);
-        run->own = q_json_bool(row, "own", false);
-        run->again_ms = q_json_int(row, "again_ms", 0);
-        run->begun = q_json_bool(row, "begun", false);
-        run->ending = q_json_bool(row, "ending", false);
-        run->lied_ms = q_json_int(row, "lied_ms", 0);
-        run->lied = q_json_bool(row, "lied", false);
+        if (row != NULL)
+            g_hash_table_replace(crm->power, g_strdup(item->data),
+                                 q_json_fields_new(fields, row, sizeof(CrmPower)));
     }
 }

@@ -182,29 +182,26 @@ crm_stands_by(Crm *crm, HaEnv *env, const HaWorld *world)
     return false;
 }
 
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(Crm, resign.stuck_ms, "stuck_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, resign.vacant_ms, "vacant_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, resign.resigned, "resigned", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, resign.last_resort, "last_resort", Q_FIELD_BOOL),
+    Q_JSON_FIELD(Crm, stalls.seen_ms, "stall_seen_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, stalls.own_ms, "own_stall_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, stalls.gave_up_ms, "gave_up_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(Crm, stalls.gave_up, "gave_up", Q_FIELD_INT, .max = DOUBLINGS_MAX),
+    { 0 },
+};
+
 void
 crm_resign_put(const Crm *crm, GString *out)
 {
-    ha_put_int(out, "stuck_ms", crm->resign.stuck_ms, 0);
-    ha_put_int(out, "vacant_ms", crm->resign.vacant_ms, 0);
-    ha_put_int(out, "resigned", crm->resign.resigned, 0);
-    ha_put_int(out, "last_resort", crm->resign.last_resort, 0);
-    ha_put_int(out, "stall_seen_ms", crm->stalls.seen_ms, 0);
-    ha_put_int(out, "own_stall_ms", crm->stalls.own_ms, 0);
-    ha_put_int(out, "gave_up_ms", crm->stalls.gave_up_ms, 0);
-    ha_put_int(out, "gave_up", crm->stalls.gave_up, 0);
+    ha_put_fields(out, fields, crm);
 }
 
 void
 crm_resign_restore(Crm *crm, JsonObject *memory)
 {
-    crm->resign = (CrmResign){ .stuck_ms = q_json_int(memory, "stuck_ms", 0),
-                               .vacant_ms = q_json_int(memory, "vacant_ms", 0),
-                               .resigned = q_json_bool(memory, "resigned", false),
-                               .last_resort = q_json_bool(memory, "last_resort", false) };
-    crm->stalls =
-        (CrmStalls){ .seen_ms = q_json_int(memory, "stall_seen_ms", 0),
-                     .own_ms = q_json_int(memory, "own_stall_ms", 0),
-                     .gave_up_ms = q_json_int(memory, "gave_up_ms", 0),
-                     .gave_up = (int)CLAMP(q_json_int(memory, "gave_up", 0), 0, DOUBLINGS_MAX) };
+    q_json_fields_read(fields, memory, crm);
 }

@@ -410,13 +410,7 @@ put_rows(GString *out, GHashTable *rows, GHashTable *last)
         return;
     g_autoptr(GPtrArray) gone = differing_keys(last, rows, false);
     ha_put_name(out, "gone");
-    g_string_append_c(out, '[');
-    for (guint i = 0; i < gone->len; i++) {
-        if (i > 0)
-            g_string_append_c(out, ',');
-        ha_put_text(out, gone->pdata[i]);
-    }
-    g_string_append_c(out, ']');
+    ha_put_strings(out, (char **)gone->pdata, gone->len);
 }
 
 /* The events of a decision: told already, or kept until it is committed. */

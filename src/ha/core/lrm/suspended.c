@@ -1,4 +1,36 @@
 #include "ha/core/lrm/suspended.h"
+#include "ha/core/model/fields.h"
+
+static const char *const phase_names[] = { "suspended", "committed", "moved",
+                                           "thawing",   "dying",     NULL };
+static const char *const block_names[] = { "none", "qemu", "kernel", NULL };
+static const char *const storage_names[] = { "open", "changing", "blocked", NULL };
+
+static const QJsonField vm_fields[] = {
+    Q_JSON_FIELD(HaSuspended, sid, "sid", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, start_id, "start", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, phase, "phase", Q_FIELD_ENUM, .words = phase_names, .is_closed = true,
+                 .is_required = true),
+    Q_JSON_FIELD(HaSuspended, resumed, "resumed", Q_FIELD_CODED, .coding = &ha_generation_coding,
+                 .is_required = true),
+    Q_JSON_FIELD(HaSuspended, block, "block", Q_FIELD_ENUM, .words = block_names, .is_closed = true,
+                 .is_required = true),
+    Q_JSON_FIELD(HaSuspended, lineage, "lineage", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, since_s, "since", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, was_running, "running", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, was_migrating, "migrating", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(HaSuspended, thaw_failed, "thaw_failed", Q_FIELD_FLAG, .is_required = true),
+    { 0 },
+};
+
+static const QJsonField note_fields[] = {
+    Q_JSON_FIELD(HaSuspensionNote, storage, "storage", Q_FIELD_ENUM, .words = storage_names,
+                 .is_closed = true, .is_required = true),
+    Q_JSON_FIELD(HaSuspensionNote, doomed, "doomed", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(HaSuspensionNote, ended, "ended", Q_FIELD_CODED, .coding = &ha_generation_coding,
+                 .is_required = true),
+    { 0 },
+};
 
 /* ------------------------------------------------------------------ values */
 
@@ -11,21 +43,13 @@ ha_suspended_may_have_thawed(const HaSuspended *vm)
 HaSuspended *
 ha_suspended_copy(const HaSuspended *vm)
 {
-    HaSuspended *copy = g_memdup2(vm, sizeof *vm);
-
-    copy->sid = g_strdup(vm->sid);
-    copy->start_id = g_strdup(vm->start_id);
-    return copy;
+    return q_json_fields_dup(vm_fields, vm, sizeof *vm);
 }
 
 void
 ha_suspended_free(HaSuspended *vm)
 {
-    if (vm != NULL) {
-        g_free(vm->sid);
-        g_free(vm->start_id);
-        g_free(vm);
-    }
+    q_json_fields_free(vm_fields, vm);
 }
 
 GPtrArray *
@@ -129,103 +153,30 @@ ha_frozen_judge(HaFrozen *frozen)
 
 /* ------------------------------------------------------------------ the note */
 
-static const char *const phase_names[] = { "suspended", "committed", "moved",
-                                           "thawing",   "dying",     NULL };
-static const char *const block_names[] = { "none", "qemu", "kernel", NULL };
-static const char *const storage_names[] = { "open", "changing", "blocked", NULL };
-
-static int
-read_name(JsonObject *object, const char *member, const char *const *names)
-{
-    const char *name = q_json_string(object, member, "");
-
-    for (int i = 0; names[i] != NULL; i++) {
-        if (g_str_equal(names[i], name)) {
-            return i;
-        }
-    }
-    return 0;
-}
-
-static HaSuspended *
-read_vm(JsonObject *row)
-{
-    HaSuspended *vm = g_new0(HaSuspended, 1);
-
-    vm->sid = g_strdup(q_json_string(row, "sid", ""));
-    vm->start_id = g_strdup(q_json_string(row, "start", ""));
-    vm->phase = read_name(row, "phase", phase_names);
-    ha_generation_parse(q_json_string(row, "resumed", NULL), &vm->resumed);
-    vm->block = read_name(row, "block", block_names);
-    vm->lineage = (uint64_t)q_json_int(row, "lineage", 0);
-    vm->since_s = q_json_int(row, "since", 0);
-    vm->was_running = q_json_bool(row, "running", false);
-    vm->was_migrating = q_json_bool(row, "migrating", false);
-    vm->thaw_failed = q_json_bool(row, "thaw_failed", false);
-    return vm;
-}
-
 HaSuspensionNote *
 ha_suspension_note_parse(const char *text)
 {
     g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    HaSuspensionNote *note = g_new0(HaSuspensionNote, 1);
+    g_autoptr(GPtrArray) rows = q_json_objects(object, "vms");
+    HaSuspensionNote *note = q_json_fields_new(note_fields, object, sizeof *note);
 
     note->vms = ha_suspended_list();
-    if (object == NULL) {
-        return note;
-    }
-    note->storage = read_name(object, "storage", storage_names);
-    note->doomed = q_json_bool(object, "doomed", false);
-    ha_generation_parse(q_json_string(object, "ended", NULL), &note->ended);
-    JsonArray *rows = q_json_array(object, "vms");
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *row = json_array_get_element(rows, i);
-
-        if (JSON_NODE_HOLDS_OBJECT(row)) {
-            g_ptr_array_add(note->vms, read_vm(json_node_get_object(row)));
-        }
+    for (guint i = 0; i < rows->len; i++) {
+        g_ptr_array_add(note->vms,
+                        q_json_fields_new(vm_fields, rows->pdata[i], sizeof(HaSuspended)));
     }
     return note;
-}
-
-static void
-write_generation(JsonObject *object, const char *member, HaGeneration generation)
-{
-    g_autofree char *text = ha_generation_text(generation);
-
-    json_object_set_string_member(object, member, text);
-}
-
-static JsonObject *
-write_vm(const HaSuspended *vm)
-{
-    JsonObject *row = json_object_new();
-
-    json_object_set_string_member(row, "sid", vm->sid);
-    json_object_set_string_member(row, "start", vm->start_id);
-    json_object_set_string_member(row, "phase", phase_names[vm->phase]);
-    write_generation(row, "resumed", vm->resumed);
-    json_object_set_string_member(row, "block", block_names[vm->block]);
-    json_object_set_int_member(row, "lineage", (int64_t)vm->lineage);
-    json_object_set_int_member(row, "since", vm->since_s);
-    json_object_set_boolean_member(row, "running", vm->was_running);
-    json_object_set_boolean_member(row, "migrating", vm->was_migrating);
-    json_object_set_boolean_member(row, "thaw_failed", vm->thaw_failed);
-    return row;
 }
 
 char *
 ha_suspension_note_text(const HaSuspensionNote *note)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(note_fields, note, NULL);
     JsonArray *rows = json_array_new();
 
-    json_object_set_string_member(object, "storage", storage_names[note->storage]);
-    json_object_set_boolean_member(object, "doomed", note->doomed);
-    write_generation(object, "ended", note->ended);
     for (guint i = 0; i < note->vms->len; i++) {
-        json_array_add_object_element(rows, write_vm(note->vms->pdata[i]));
+        json_array_add_object_element(rows,
+                                      q_json_fields_write(vm_fields, note->vms->pdata[i], NULL));
     }
     json_object_set_array_member(object, "vms", rows);
     return q_json_object_text(object, Q_JSON_COMPACT);

@@ -1,5 +1,4 @@
 #include "ha/core/model/commit_parts.h"
-#include "base/sorted.h"
 #include "ha/core/model/json_out.h"
 
 enum {
@@ -180,25 +179,21 @@ commit_parts_note_outcome(CommitParts *parts, HaEnv *env, const GError *error)
     }
 }
 
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(CommitParts, recoveries_max, "recoveries_max", Q_FIELD_INT, .max = G_MAXINT16),
+    Q_JSON_FIELD(CommitParts, requests_alone, "requests_alone", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CommitParts, skips_recoveries, "skips_recoveries", Q_FIELD_BOOL),
+    Q_JSON_FIELD(CommitParts, failures, "commit_failures", Q_FIELD_INT, .max = G_MAXINT16),
+    Q_JSON_FIELD(CommitParts, failing_ms, "commit_failing_ms", Q_FIELD_INT),
+    Q_JSON_FIELD(CommitParts, retry_ms, "refused_retry_ms", Q_FIELD_INT),
+    { 0 },
+};
+
 void
 commit_parts_put(const CommitParts *parts, GString *out)
 {
-    ha_put_int(out, "recoveries_max", parts->recoveries_max, 0);
-    ha_put_int(out, "requests_alone", parts->requests_alone, 0);
-    ha_put_int(out, "skips_recoveries", parts->skips_recoveries, 0);
-    ha_put_int(out, "commit_failures", parts->failures, 0);
-    ha_put_int(out, "commit_failing_ms", parts->failing_ms, 0);
-    ha_put_int(out, "refused_retry_ms", parts->retry_ms, 0);
-    if (parts->refused == NULL) {
-        return;
-    }
-    g_autoptr(GPtrArray) names = q_sorted_keys(parts->refused);
-    ha_put_name(out, "refused");
-    for (guint i = 0; i < names->len; i++) {
-        g_string_append_c(out, i == 0 ? '[' : ',');
-        ha_put_text(out, names->pdata[i]);
-    }
-    g_string_append_c(out, ']');
+    ha_put_fields(out, fields, parts);
+    ha_put_set(out, "refused", parts->refused);
 }
 
 void
@@ -206,12 +201,7 @@ commit_parts_restore(CommitParts *parts, JsonObject *memory)
 {
     JsonArray *refused = q_json_array(memory, "refused");
 
-    parts->recoveries_max = (int)CLAMP(q_json_int(memory, "recoveries_max", 0), 0, G_MAXINT16);
-    parts->requests_alone = q_json_bool(memory, "requests_alone", false);
-    parts->skips_recoveries = q_json_bool(memory, "skips_recoveries", false);
-    parts->failures = (int)CLAMP(q_json_int(memory, "commit_failures", 0), 0, G_MAXINT16);
-    parts->failing_ms = q_json_int(memory, "commit_failing_ms", 0);
-    parts->retry_ms = q_json_int(memory, "refused_retry_ms", 0);
+    q_json_fields_read(fields, memory, parts);
     for (guint i = 0; refused != NULL && i < json_array_get_length(refused); i++) {
         add_refused(parts, q_json_string_at(refused, i));
     }

@@ -4,6 +4,7 @@
 #include "base/property_string.h"
 #include "base/text_lines.h"
 #include "ha/core/model/copies.h"
+#include "ha/core/model/fields.h"
 #include "ha/core/model/resource.h"
 
 int
@@ -67,34 +68,13 @@ ha_request_parse(const char *name, HaRequest *request)
 void
 ha_run_free(HaRun *run)
 {
-    if (run == NULL)
-        return;
-    g_free(run->node);
-    g_free(run->boot);
-    g_free(run->start_id);
-    g_free(run);
+    q_json_fields_free(ha_run_fields, run);
 }
 
 HaRun *
 ha_run_copy(const HaRun *run)
 {
-    if (run == NULL)
-        return NULL;
-    HaRun *copy = g_memdup2(run, sizeof *run);
-    copy->node = g_strdup(run->node);
-    copy->boot = g_strdup(run->boot);
-    copy->start_id = g_strdup(run->start_id);
-    return copy;
-}
-
-void
-ha_disks_clear(HaDisks *disks)
-{
-    g_free(disks->fault);
-    g_strfreev(disks->publishers);
-    g_strfreev(disks->unreported);
-    g_free(disks->unconfirmed_sync);
-    *disks = (HaDisks){ 0 };
+    return q_json_fields_dup(ha_run_fields, run, sizeof *run);
 }
 
 void
@@ -104,22 +84,10 @@ ha_config_free(HaConfig *config)
         return;
     q_schema_clear(ha_resource_options, config);
     g_free(config->sid);
-    g_free(config->type);
-    g_free(config->node);
-    g_free(config->lock);
-    g_strfreev(config->unfit);
-    g_strfreev(config->leaves);
-    g_strfreev(config->no_uplink);
     g_clear_pointer(&config->obstacles, g_hash_table_unref);
-    g_free(config->local_disks);
-    g_free(config->corruption);
-    g_free(config->pending_error);
-    g_free(config->left_to_hook);
-    g_strfreev(config->exclusive);
     g_clear_pointer(&config->copies, g_hash_table_unref);
-    ha_disks_clear(&config->disks);
     ha_run_free(config->run);
-    g_free(config);
+    q_json_fields_free(ha_config_fields, config);
 }
 
 bool
@@ -177,27 +145,12 @@ ha_config_lacks_uplink(const HaConfig *config, const char *node)
 HaConfig *
 ha_config_copy(const HaConfig *config)
 {
-    HaConfig *copy = g_memdup2(config, sizeof *config);
+    HaConfig *copy = q_json_fields_dup(ha_config_fields, config, sizeof *config);
 
     q_schema_duplicate(ha_resource_options, copy);
     copy->sid = g_strdup(config->sid);
-    copy->type = g_strdup(config->type);
-    copy->node = g_strdup(config->node);
-    copy->lock = g_strdup(config->lock);
-    copy->unfit = g_strdupv(config->unfit);
-    copy->leaves = g_strdupv(config->leaves);
-    copy->no_uplink = g_strdupv(config->no_uplink);
     copy->obstacles = ha_obstacles_copy(config->obstacles);
-    copy->local_disks = g_strdup(config->local_disks);
-    copy->left_to_hook = g_strdup(config->left_to_hook);
-    copy->corruption = g_strdup(config->corruption);
-    copy->pending_error = g_strdup(config->pending_error);
-    copy->exclusive = g_strdupv(config->exclusive);
     copy->copies = ha_copies_copy(config->copies);
-    copy->disks.fault = g_strdup(config->disks.fault);
-    copy->disks.publishers = g_strdupv(config->disks.publishers);
-    copy->disks.unreported = g_strdupv(config->disks.unreported);
-    copy->disks.unconfirmed_sync = g_strdup(config->disks.unconfirmed_sync);
     copy->run = ha_run_copy(config->run);
     return copy;
 }
@@ -215,14 +168,9 @@ ha_node_free(HaNode *node)
     if (node == NULL)
         return;
     g_free(node->name);
-    g_free(node->boot);
-    g_free(node->version);
-    g_free(node->refusal);
-    g_free(node->cannot_write);
-    g_free(node->domain);
     ha_readiness_clear(&node->readiness);
     ha_free_memory_clear(&node->free_memory);
-    g_free(node);
+    q_json_fields_free(ha_node_fields, node);
 }
 
 double
@@ -234,11 +182,7 @@ ha_node_vm_memory(const HaNode *node)
 void
 ha_lease_view_free(HaLeaseView *view)
 {
-    if (view == NULL)
-        return;
-    g_free(view->node);
-    g_free(view->boot);
-    g_free(view);
+    q_json_fields_free(ha_lease_fields, view);
 }
 
 void
@@ -247,8 +191,7 @@ ha_off_free(HaOff *off)
     if (off == NULL)
         return;
     g_free(off->node);
-    g_free(off->boot);
-    g_free(off);
+    q_json_fields_free(ha_off_fields, off);
 }
 
 HaWorld *
@@ -275,8 +218,7 @@ ha_world_free(HaWorld *world)
 {
     if (world == NULL)
         return;
-    g_free(world->error);
-    g_free(world->boot);
+    q_json_fields_clear(ha_world_fields, world);
     g_hash_table_unref(world->nodes);
     ha_status_free(world->status);
     g_hash_table_unref(world->lrm);
@@ -450,25 +392,13 @@ ha_datacenter_new(const char *default_profile)
 HaDatacenter *
 ha_datacenter_copy(const HaDatacenter *datacenter)
 {
-    HaDatacenter *copy = g_memdup2(datacenter, sizeof *datacenter);
-
-    copy->mode = g_strdup(datacenter->mode);
-    copy->method = g_strdup(datacenter->method);
-    copy->shutdown_policy = g_strdup(datacenter->shutdown_policy);
-    copy->profile = g_strdup(datacenter->profile);
-    return copy;
+    return q_json_fields_dup(ha_datacenter_fields, datacenter, sizeof *datacenter);
 }
 
 void
 ha_datacenter_free(HaDatacenter *datacenter)
 {
-    if (datacenter == NULL)
-        return;
-    g_free(datacenter->mode);
-    g_free(datacenter->method);
-    g_free(datacenter->shutdown_policy);
-    g_free(datacenter->profile);
-    g_free(datacenter);
+    q_json_fields_free(ha_datacenter_fields, datacenter);
 }
 
 static void

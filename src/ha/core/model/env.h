@@ -73,7 +73,6 @@ typedef struct {
     char *unconfirmed_sync; /* the target of its sync record, if that cannot report its replica */
     PresenceEnd writer;     /* of the boot in which it ran last, if that limits its writes */
 } HaDisks;
-void ha_disks_clear(HaDisks *disks);
 
 /* A service as configured: its section of resources.cfg and the node whose folder has the guest. */
 typedef struct {

@@ -1,4 +1,5 @@
 #include "ha/core/model/json_out.h"
+#include "base/sorted.h"
 
 void
 ha_put_text(GString *out, const char *text)
@@ -92,17 +93,76 @@ ha_put_generation(GString *out, const char *name, HaGeneration generation)
         ha_put_string(out, name, text);
 }
 
-static void
-put_failed_nodes(GString *out, GPtrArray *nodes)
+void
+ha_put_strings(GString *out, char *const *strings, guint count)
 {
-    if (nodes == NULL || nodes->len == 0)
-        return;
-    ha_put_name(out, "failed_nodes");
-    for (guint i = 0; i < nodes->len; i++) {
-        g_string_append_c(out, i == 0 ? '[' : ',');
-        ha_put_text(out, nodes->pdata[i]);
+    g_string_append_c(out, '[');
+    for (guint i = 0; i < count; i++) {
+        if (i > 0)
+            g_string_append_c(out, ',');
+        ha_put_text(out, strings[i]);
     }
     g_string_append_c(out, ']');
+}
+
+void
+ha_put_set(GString *out, const char *name, GHashTable *set)
+{
+    if (set == NULL)
+        return;
+    g_autoptr(GPtrArray) keys = q_sorted_keys(set);
+    ha_put_name(out, name);
+    ha_put_strings(out, (char **)keys->pdata, keys->len);
+}
+
+static void
+put_field(GString *out, const QJsonField *field, const void *value)
+{
+    switch (field->type) {
+    case Q_FIELD_STRING:
+    case Q_FIELD_TEXT:
+        ha_put_string(out, field->name, *(char *const *)value);
+        break;
+    case Q_FIELD_INT:
+        ha_put_int(out, field->name, q_json_field_int(field, value),
+                   field->is_required ? G_MININT64 : field->absent);
+        break;
+    case Q_FIELD_BOOL:
+        ha_put_int(out, field->name, *(const bool *)value, 0);
+        break;
+    case Q_FIELD_NUMBER:
+        ha_put_number(out, field->name, *(const double *)value);
+        break;
+    case Q_FIELD_CODED:
+        g_assert(field->coding == &ha_generation_coding);
+        ha_put_generation(out, field->name, *(const HaGeneration *)value);
+        break;
+    case Q_FIELD_STRV:
+        if (*(char **const *)value != NULL) {
+            ha_put_name(out, field->name);
+            ha_put_strings(out, *(char **const *)value, g_strv_length(*(char **const *)value));
+        }
+        break;
+    default:
+        g_assert_not_reached();
+    }
+}
+
+void
+ha_put_fields(GString *out, const QJsonField *fields, const void *record)
+{
+    for (const QJsonField *field = fields; field->name != NULL; field++)
+        put_field(out, field, (const char *)record + field->offset);
+}
+
+void
+ha_put_record(GString *out, const char *name, const QJsonField *fields, const void *record)
+{
+    if (record == NULL)
+        return;
+    ha_put_name(out, name);
+    ha_put_fields(g_string_append_c(out, '{'), fields, record);
+    g_string_append_c(out, '}');
 }
 
 static void
@@ -136,7 +196,10 @@ ha_put_service(GString *out, const HaService *service)
         g_string_append_c(out, ']');
     }
     ha_put_string(out, "cmd_options", service->command_options);
-    put_failed_nodes(out, service->failed_nodes);
+    if (service->failed_nodes != NULL && service->failed_nodes->len > 0) {
+        ha_put_name(out, "failed_nodes");
+        ha_put_strings(out, (char **)service->failed_nodes->pdata, service->failed_nodes->len);
+    }
     ha_put_int(out, "guarded", service->guarded, 0);
     ha_put_int(out, "loss", service->loss, HA_LOSS_NONE);
     ha_put_string(out, "maintenance_node", service->maintenance_node);

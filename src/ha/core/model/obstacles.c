@@ -1,15 +1,10 @@
 #include "ha/core/model/obstacles.h"
+#include "ha/core/model/fields.h"
 
 static void
 obstacle_free(gpointer data)
 {
-    HaObstacle *obstacle = data;
-
-    g_free(obstacle->start);
-    g_free(obstacle->migration);
-    g_free(obstacle->warning);
-    g_free(obstacle->risk);
-    g_free(obstacle);
+    q_json_fields_free(ha_obstacle_fields, data);
 }
 
 void

@@ -652,22 +652,6 @@ ha_lrm_status_parse(const char *text, GError **error)
     return status;
 }
 
-static void
-put_ready(GString *out, GHashTable *ready)
-{
-    if (ready == NULL)
-        return;
-    g_autoptr(GPtrArray) sids = q_sorted_keys(ready);
-    ha_put_name(out, "ready");
-    g_string_append_c(out, '[');
-    for (guint i = 0; i < sids->len; i++) {
-        if (i > 0)
-            g_string_append_c(out, ',');
-        ha_put_text(out, sids->pdata[i]);
-    }
-    g_string_append_c(out, ']');
-}
-
 /* How much of each result is written. The CRM needs only its uid and code. */
 typedef enum { RESULT_WHOLE, RESULT_WITHOUT_WHY, RESULT_BARE } ResultDetail;
 
@@ -700,7 +684,7 @@ lrm_text(const HaLrmStatus *status, ResultDetail detail)
     if (status->reports_shutdown)
         ha_put_int(out, "host_goes_down", status->host_goes_down, -1);
     ha_put_string(out, "mode", ha_mode_name(status->mode));
-    put_ready(out, status->ready);
+    ha_put_set(out, "ready", status->ready);
     put_results(out, status->results, detail);
     ha_put_string(out, "state", status->state);
     ha_put_int(out, "timestamp", status->timestamp_s, G_MININT64);
