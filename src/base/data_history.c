@@ -1,6 +1,7 @@
 #include "base/data_history.h"
 #include <string.h>
 #include "base/shared_record.h"
+#include "base/string_list.h"
 
 static DataBranch *
 branch_at(const DataHistory *history, guint index)
@@ -23,15 +24,6 @@ static int64_t
 last_id(const DataHistory *history)
 {
     return history->branches->len > 0 ? branch_at(history, history->branches->len - 1)->id : 0;
-}
-
-static void
-replace(char **text, const char *value)
-{
-    char *copy = g_strdup(value);
-
-    g_free(*text);
-    *text = copy;
 }
 
 /* ------------------------------------------------------------------ the file */
@@ -184,9 +176,9 @@ data_history_activate(DataHistory *history, int64_t branch, const char *node, co
     }
     found->reserved = false;
     g_clear_pointer(&found->migration, g_free);
-    replace(&history->writer, boot);
-    replace(&history->owner, node);
-    replace(&history->approved_node, NULL);
+    q_string_replace(&history->writer, boot);
+    q_string_replace(&history->owner, node);
+    q_string_replace(&history->approved_node, NULL);
     history->replaced = false;
     return true;
 }
@@ -212,8 +204,8 @@ void
 data_history_approve(DataHistory *history, const char *node, DataPosition position,
                      const char *const *considered)
 {
-    replace(&history->approved_node, node);
-    replace(&history->owner, position.branch != 0 ? node : NULL);
+    q_string_replace(&history->approved_node, node);
+    q_string_replace(&history->owner, position.branch != 0 ? node : NULL);
     history->approved = position;
     history->replaced = false;
     g_strfreev(history->considered);
@@ -223,7 +215,7 @@ data_history_approve(DataHistory *history, const char *node, DataPosition positi
 void
 data_history_set_owner(DataHistory *history, const char *node)
 {
-    replace(&history->owner, node);
+    q_string_replace(&history->owner, node);
 }
 
 /* ------------------------------------------------------------------ comparison */

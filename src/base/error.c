@@ -1,6 +1,7 @@
 #include "base/error.h"
 #include <errno.h>
 #include <string.h>
+#include "base/string_list.h"
 
 /* Clients read 404 as success or as a deleted object, 501 as an unknown path, and 595 as an
  * unreachable node. The few places that mean this set the status themselves. */
@@ -50,10 +51,7 @@ q_error_private_copy(const QErrorPrivate *from, QErrorPrivate *to)
     to->quote = g_strdup(from->quote);
     to->blames = NULL;
     if (from->blames != NULL) {
-        to->blames = g_ptr_array_new_with_free_func(g_free);
-        for (guint i = 0; i < from->blames->len; i++) {
-            g_ptr_array_add(to->blames, g_strdup(from->blames->pdata[i]));
-        }
+        to->blames = q_strings_copy(from->blames);
     }
 }
 

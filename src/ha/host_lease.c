@@ -1,17 +1,12 @@
 #include <string.h>
 #include <sys/eventfd.h>
+#include "cfs/client/generation_json.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
 
 enum { TRY_DEVICE_MS = 30000 };
-
-static CfsGeneration
-to_cfs(HaGeneration generation)
-{
-    return (CfsGeneration){ generation.epoch, generation.sequence };
-}
 
 /* ------------------------------------------------------------------ S18: after a restart */
 
@@ -21,9 +16,8 @@ gate_is_open(HaGeneration generation)
     g_autoptr(GPtrArray) gates = gate_generations(NULL);
 
     for (guint i = 0; gates != NULL && i < gates->len; i++) {
-        if (cfs_generation_compare(*(const CfsGeneration *)gates->pdata[i], to_cfs(generation))
-            == 0) {
-            return !gate_is_frozen(to_cfs(generation), 0);
+        if (cfs_generation_compare(*(const CfsGeneration *)gates->pdata[i], generation) == 0) {
+            return !gate_is_frozen(generation, 0);
         }
     }
     return false;
@@ -37,7 +31,7 @@ adopt(HaHost *host)
     g_autofree char *name = ha_agent_lease(host->node);
     JsonObject *lease = ha_mirror_lease(host->mirror, name);
     HaGeneration generation =
-        lease != NULL ? ha_generation_from_json(lease, "generation") : (HaGeneration){ 0, 0 };
+        lease != NULL ? cfs_generation_from_json(lease, "generation") : (HaGeneration){ 0, 0 };
 
     host->adopted = true;
     if (ha_generation_none(generation) || strcmp(q_json_string(lease, "state", ""), "held") != 0
@@ -89,7 +83,7 @@ open_own_gate(HaHost *host, HaGeneration generation)
     if (ha_generation_compare(host->opened, generation) == 0) {
         return true;
     }
-    if (!gate_open(to_cfs(generation), &error)) {
+    if (!gate_open(generation, &error)) {
         ha_host_refuse(host, error->message);
         return false;
     }
@@ -165,7 +159,7 @@ fence(HaHost *host, const char *name, HaLease *lease)
     HaKeeper *keeper = g_hash_table_lookup(host->fenced, name);
     JsonObject *view = ha_mirror_lease(host->mirror, name);
     HaGeneration seen =
-        view != NULL ? ha_generation_from_json(view, "generation") : (HaGeneration){ 0, 0 };
+        view != NULL ? cfs_generation_from_json(view, "generation") : (HaGeneration){ 0, 0 };
 
     if (view != NULL && strcmp(q_json_string(view, "state", ""), "fenced") == 0) {
         lease->generation = seen; /* by us or by a master before us */

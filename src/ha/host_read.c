@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
+#include "base/string_list.h"
 #include "cfs/client/datacenter.h"
 #include "guest/power/lifecycle.h"
 #include "guest/qemu/gate.h"
@@ -120,12 +121,6 @@ watch_guest(HaHost *host, uint32_t vmid, const GuestProcess *process)
     g_hash_table_replace(host->guests, GUINT_TO_POINTER(vmid), guest);
 }
 
-static GHashTable *
-new_set(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-}
-
 static void
 note_gates(HaLocal *local, HaHost *host)
 {
@@ -173,7 +168,7 @@ note_poweroffs(HaLocal *local)
     g_autoptr(GArray) vmids = guest_poweroff_vmids();
 
     local->powered_off = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    local->asked_off = new_set();
+    local->asked_off = q_string_set_new();
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         bool requested = false;
@@ -194,8 +189,8 @@ read_local(HaHost *host)
     HaLocal *local = &host->local;
 
     local->sick = local->ready = local->unkillable = NULL;
-    local->running = new_set();
-    local->busy = new_set();
+    local->running = q_string_set_new();
+    local->busy = q_string_set_new();
     local->gates = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     if (host->role != HA_HOST_LRM) {
         return;
@@ -214,25 +209,6 @@ read_local(HaHost *host)
     local->gate_dead = ha_local_end_proven(host->end, &local->gate_dead_of);
 }
 
-/* Of strings to strings, or sets of strings. NULL equals only NULL. */
-static bool
-same_table(GHashTable *a, GHashTable *b)
-{
-    GHashTableIter iter;
-    gpointer key, value;
-
-    if (a == NULL || b == NULL || g_hash_table_size(a) != g_hash_table_size(b)) {
-        return a == b;
-    }
-    g_hash_table_iter_init(&iter, a);
-    while (g_hash_table_iter_next(&iter, &key, &value)) {
-        if (g_strcmp0(value, g_hash_table_lookup(b, key)) != 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* The deadline does not count: each renewal moves it. */
 static bool
 same_local(const HaLocal *a, const HaLocal *b)
@@ -240,10 +216,12 @@ same_local(const HaLocal *a, const HaLocal *b)
     return a->watchdog_open == b->watchdog_open && a->gate_dead == b->gate_dead
            && ha_generation_compare(a->owner, b->owner) == 0
            && ha_generation_compare(a->gate_dead_of, b->gate_dead_of) == 0
-           && same_table(a->running, b->running) && same_table(a->busy, b->busy)
-           && same_table(a->gates, b->gates) && same_table(a->sick, b->sick)
-           && same_table(a->powered_off, b->powered_off) && same_table(a->ready, b->ready)
-           && same_table(a->unkillable, b->unkillable);
+           && q_string_tables_equal(a->running, b->running)
+           && q_string_tables_equal(a->busy, b->busy) && q_string_tables_equal(a->gates, b->gates)
+           && q_string_tables_equal(a->sick, b->sick)
+           && q_string_tables_equal(a->powered_off, b->powered_off)
+           && q_string_tables_equal(a->ready, b->ready)
+           && q_string_tables_equal(a->unkillable, b->unkillable);
 }
 
 void

@@ -1,5 +1,6 @@
 #include "ha/keeper.h"
 #include <string.h>
+#include "cfs/client/generation_json.h"
 #include "ha/world/mirror.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -145,7 +146,7 @@ renew(HaKeeper *keeper)
     Renewal *renewal = g_new0(Renewal, 1);
     *renewal = (Renewal){ keeper, now, keeper->life };
     json_object_set_string_member(arguments, "name", keeper->name);
-    ha_generation_to_json(arguments, "generation", keeper->generation);
+    cfs_generation_to_json(arguments, "generation", keeper->generation);
     json_object_set_int_member(arguments, "sent_ms", now.boot_ms);
     keeper->last_sent = now;
     keeper->renewals++;
@@ -197,7 +198,7 @@ on_taken(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
         return;
     }
     keeper->state = KEEPER_HELD;
-    keeper->generation = ha_generation_from_json(ok, "generation");
+    keeper->generation = cfs_generation_from_json(ok, "generation");
     keeper->life++;
     keeper->any_heard = false;
     keeper->renewals = 0;
@@ -225,7 +226,7 @@ is_anothers(CfsClient *client, JsonObject *lease)
 static void
 log_expiry(HaKeeper *keeper, JsonObject *lease)
 {
-    HaGeneration generation = ha_generation_from_json(lease, "generation");
+    HaGeneration generation = cfs_generation_from_json(lease, "generation");
     const char *holder = q_json_string(lease, "node", "");
 
     if (strcmp(q_json_string(lease, "state", ""), "lapsed") == 0
@@ -348,7 +349,7 @@ ha_keeper_change_times(HaKeeper *keeper, const HaLeaseTimes *times)
     JsonObject *arguments = json_object_new();
 
     json_object_set_string_member(arguments, "name", keeper->name);
-    ha_generation_to_json(arguments, "generation", keeper->generation);
+    cfs_generation_to_json(arguments, "generation", keeper->generation);
     json_object_set_int_member(arguments, "hold_ms", times->hold_ms);
     json_object_set_int_member(arguments, "fires_ms", times->fires_ms);
     json_object_set_int_member(arguments, "lapse_ms", times->lapse_ms);
@@ -424,7 +425,7 @@ send_release(HaKeeper *keeper)
     JsonObject *arguments = json_object_new();
 
     json_object_set_string_member(arguments, "name", keeper->name);
-    ha_generation_to_json(arguments, "generation", keeper->generation);
+    cfs_generation_to_json(arguments, "generation", keeper->generation);
     cfs_client_send(keeper->client, "lease.release", arguments, on_released, keeper);
 }
 

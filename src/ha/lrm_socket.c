@@ -2,6 +2,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/sorted.h"
+#include "cfs/client/generation_json.h"
 #include "ha/world/mirror.h"
 #include "rpc/server.h"
 
@@ -29,7 +30,7 @@ op_state(CfsRequest *request, gpointer data)
 
     json_object_set_string_member(ok, "state", lrm_state(socket->lrm));
     json_object_set_string_member(ok, "mode", ha_mode_name(lrm_mode(socket->lrm)));
-    ha_generation_to_json(ok, "generation", lrm_generation(socket->lrm));
+    cfs_generation_to_json(ok, "generation", lrm_generation(socket->lrm));
     json_object_set_int_member(ok, "deadline_ms", lrm_deadline(socket->lrm).boot_ms);
     json_object_set_array_member(ok, "guests", running_guests(env->read(env)));
     if (ha_host_refusal(socket->host) != NULL) {

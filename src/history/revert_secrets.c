@@ -9,6 +9,7 @@
 #include "access/core/user_cfg.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
+#include "base/string_list.h"
 #include "history/core/diff.h"
 #include "history/core/secrets.h"
 
@@ -50,12 +51,6 @@ is_undone(const Undo *undo, const HistoryChange *change)
 
 /* Returns: (transfer full): the name of each entry -> its text */
 typedef GHashTable *(*TableFunc)(const char *key, const char *text);
-
-static GHashTable *
-table_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-}
 
 static GHashTable *
 table_of(const HistoryLog *log, const HistoryVersion *version, const char *key, TableFunc parse,
@@ -114,7 +109,7 @@ static GHashTable *
 replaced_users(const Undo *undo, GError **error)
 {
     g_autoptr(GArray) changes = history_log_changes(undo->log, "user.cfg");
-    g_autoptr(GHashTable) users = table_new();
+    g_autoptr(GHashTable) users = q_string_table_new();
 
     for (guint i = 0; i < changes->len; i++) {
         const HistoryChange *change = &g_array_index(changes, HistoryChange, i);
@@ -234,7 +229,7 @@ factor_entries(const char *text)
     g_autoptr(JsonObject) all = tfa_parse(text, NULL);
     JsonObject *users = all != NULL ? q_json_object(all, "users") : NULL;
     g_autoptr(GList) names = users != NULL ? json_object_get_members(users) : NULL;
-    GHashTable *table = table_new();
+    GHashTable *table = q_string_table_new();
 
     if (all == NULL) {
         g_hash_table_insert(table, g_strdup(UNREADABLE), g_strdup(text));
@@ -259,7 +254,7 @@ file_entries(const char *key, const char *text)
                                                                   : " \n";
     g_autoptr(GPtrArray) lines = history_lines(text);
     g_autofree char *name = g_strdup("");
-    GHashTable *table = table_new();
+    GHashTable *table = q_string_table_new();
 
     for (guint i = 0; i < lines->len; i++) {
         const char *line = g_strchomp(lines->pdata[i]);

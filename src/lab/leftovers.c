@@ -1,6 +1,7 @@
 #include "lab/leftovers.h"
 #include <stdio.h>
 #include <string.h>
+#include "base/string_list.h"
 #include "lab/enter.h"
 #include "sys/clock.h"
 
@@ -44,17 +45,11 @@ look(const Lab *lab, bool *hangs)
 }
 
 static bool
-has(GPtrArray *texts, const char *text)
-{
-    return g_ptr_array_find_with_equal_func(texts, text, g_str_equal, NULL);
-}
-
-static bool
 is_said(const Look *all, const char *kind, const char *vmid)
 {
     g_autofree char *line = g_strdup_printf("%s %s", kind, vmid);
 
-    return has(all->lines, line);
+    return q_strings_contain(all->lines, line);
 }
 
 static bool
@@ -74,8 +69,9 @@ find(const Lab *lab, bool *hangs, GPtrArray *before)
     for (guint i = 0; i < all.lines->len; i++) {
         g_auto(GStrv) words = g_strsplit(all.lines->pdata[i], " ", 3);
 
-        if (g_strv_length(words) == 3 && counts(&all, words[0], words[1]) && !has(left, words[2])
-            && (before == NULL || has(before, words[2]))) {
+        if (g_strv_length(words) == 3 && counts(&all, words[0], words[1])
+            && !q_strings_contain(left, words[2])
+            && (before == NULL || q_strings_contain(before, words[2]))) {
             g_ptr_array_add(left, g_strdup(words[2]));
         }
     }

@@ -4,6 +4,7 @@
 #include <libnetfilter_conntrack/libnetfilter_conntrack.h>
 #include <libnetfilter_conntrack/libnetfilter_conntrack_tcp.h>
 #include <string.h>
+#include "base/string_list.h"
 #include "firewall/core/address.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -61,19 +62,13 @@ is_icmp(uint32_t protocol)
 
 /* ------------------------------------------------------------------ export */
 
-static GHashTable *
-exported_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-}
-
 NetdConntrackExport *
 netd_conntrack_export_new(uint16_t zone)
 {
     NetdConntrackExport *export = g_new0(NetdConntrackExport, 1);
 
     export->zone = zone;
-    export->exported = exported_new();
+    export->exported = q_string_table_new();
     return export;
 }
 
@@ -143,7 +138,7 @@ on_export(enum nf_conntrack_msg_type type, Entry *entry, void *data)
 char *
 netd_conntrack_export_changes(NetdConntrackExport *export, GError **error)
 {
-    g_autoptr(GHashTable) present = exported_new();
+    g_autoptr(GHashTable) present = q_string_table_new();
     g_autoptr(GString) changes = g_string_new(NULL), removals = g_string_new(NULL);
     GHashTableIter iter;
     gpointer key;

@@ -1,6 +1,7 @@
 #include "netd/daemon.h"
 #include <string.h>
 #include <sys/stat.h>
+#include "base/string_list.h"
 #include "netd/client.h"
 
 /* cfsd sends a notification one turn of its loop after the update, so a response can overtake it,
@@ -28,12 +29,6 @@ struct Netd {
 
 /* ------------------------------------------------------------------ changes */
 
-static GHashTable *
-path_set_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-}
-
 static void
 flush_changes(Netd *netd)
 {
@@ -48,7 +43,7 @@ flush_changes(Netd *netd)
             g_autoptr(GHashTable) paths = module->paths;
             NetdChange change = { read_all ? NULL : paths, netd->sequence, netd->quorate };
 
-            module->paths = path_set_new();
+            module->paths = q_string_set_new();
             module->type->changed(module->state, &change);
         }
     }
@@ -218,7 +213,7 @@ on_peer_gone(CfsPeer *peer, gpointer data)
 static void
 add_module(Netd *netd, const NetdModule *type, GStrvBuilder *prefixes)
 {
-    Module module = { type, type->start(netd->cfs), path_set_new() };
+    Module module = { type, type->start(netd->cfs), q_string_set_new() };
 
     g_array_append_val(netd->modules, module);
     g_strv_builder_addv(prefixes, (const char **)type->prefixes);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "sys/fd.h"
 #include "sys/file.h"
 
 enum { INCLUDES_MAX = 4096 };
@@ -62,26 +63,13 @@ interfaces_file_expand(const char *text)
     return interfaces_parse(all->str);
 }
 
-static bool
-sync_directory(GError **error)
-{
-    int fd = open(INTERFACES_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = (fd >= 0 && fsync(fd) == 0)
-              || q_set_error_errno(error, errno, "cannot sync " INTERFACES_DIR);
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return ok;
-}
-
 /* A hard link keeps the file's bytes, owner and mode. */
 static bool
 keep_previous(GError **error)
 {
     unlink(INTERFACES_PREVIOUS);
     if (link(INTERFACES_FILE, INTERFACES_PREVIOUS) == 0) {
-        return sync_directory(error);
+        return q_sync_path(INTERFACES_DIR, O_DIRECTORY, error);
     }
     return errno == ENOENT ? q_file_write_atomic(INTERFACES_PREVIOUS, "", 0, 0644, error)
                            : q_set_error_errno(error, errno, "cannot create " INTERFACES_PREVIOUS);
@@ -113,7 +101,7 @@ interfaces_file_commit(GError **error)
         return q_set_error_errno(error, errno, "cannot remove " INTERFACES_PREVIOUS);
     }
     unlink(INTERFACES_PLANNED);
-    if (!sync_directory(&cause)) {
+    if (!q_sync_path(INTERFACES_DIR, O_DIRECTORY, &cause)) {
         g_warning("a power loss may undo the network change: %s", cause->message);
     }
     unlink(INTERFACES_RECORD);

@@ -11,6 +11,7 @@
 #include "netdev/netlink.h"
 #include "sdn/kernel.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 #include "sys/log.h"
 
 enum { SYSCTL_MAX_BYTES = 32 };
@@ -52,14 +53,8 @@ bool
 sdn_kernel_write_sysctl(const char *path, int value, GError **error)
 {
     g_autofree char *text = g_strdup_printf("%d\n", value);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool done = fd >= 0 && write(fd, text, strlen(text)) > 0;
-    int reason = errno;
 
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done || q_set_error_errno(error, reason, "%s", path);
+    return q_sysfs_write(path, text, error);
 }
 
 int

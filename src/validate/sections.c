@@ -1,6 +1,7 @@
 #include "validate/validate_priv.h"
 #include <string.h>
 #include "base/section_repeat.h"
+#include "base/string_list.h"
 
 /* The parsers of section files name the section of a mistake, but not its line. The line is that of
  * the key without which the message disappears. */
@@ -32,19 +33,13 @@ parse_without(SectionParser parser, const QSection *section, const char *omitted
     return warnings;
 }
 
-static bool
-contains(GPtrArray *messages, const char *message)
-{
-    return g_ptr_array_find_with_equal_func(messages, message, g_str_equal, NULL);
-}
-
 static guint
 count_missing(GPtrArray *messages, GPtrArray *from)
 {
     guint count = 0;
 
     for (guint i = 0; i < messages->len; i++) {
-        count += !contains(from, messages->pdata[i]);
+        count += !q_strings_contain(from, messages->pdata[i]);
     }
     return count;
 }
@@ -65,7 +60,7 @@ report_section(Validation *check, SectionParser parser, const QSection *section)
         guint changes = count_missing(warnings, rest) + count_missing(rest, warnings);
 
         for (guint i = 0; i < warnings->len; i++) {
-            if (!contains(rest, warnings->pdata[i])
+            if (!q_strings_contain(rest, warnings->pdata[i])
                 && (causes[i].key == NULL || changes < causes[i].changes)) {
                 causes[i].key = keys->pdata[k];
                 causes[i].changes = changes;

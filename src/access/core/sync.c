@@ -2,6 +2,7 @@
 #include <string.h>
 #include "access/core/trail.h"
 #include "base/sorted.h"
+#include "base/string_list.h"
 
 const char *const sync_properties[SYNC_PROPERTIES] = { "firstname", "lastname", "email",
                                                        "comment" };
@@ -34,12 +35,6 @@ sync_entries_add(GPtrArray *entries, const char *name)
     entry->members = g_ptr_array_new_with_free_func(g_free);
     g_ptr_array_add(entries, entry);
     return entry;
-}
-
-static GHashTable *
-set_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 }
 
 static void
@@ -127,7 +122,7 @@ char **
 sync_users(UserCfg *cfg, const SyncRules *rules, const GPtrArray *entries, GPtrArray *said)
 {
     g_autoptr(GHashTable) spellings = spellings_of(cfg, rules);
-    g_autoptr(GHashTable) seen = set_new();
+    g_autoptr(GHashTable) seen = q_string_set_new();
 
     for (guint i = 0; i < entries->len; i++) {
         const SyncEntry *entry = entries->pdata[i];
@@ -161,7 +156,7 @@ take_members(AccessGroup *group, const UserCfg *cfg, GHashTable *spellings, cons
     g_autoptr(GHashTable) before = group->members;
     bool changed = false;
 
-    group->members = set_new();
+    group->members = q_string_set_new();
     for (guint i = 0; i < entry->members->len; i++) {
         g_autofree char *id = user_id(spellings, rules, entry->members->pdata[i]);
         if (g_hash_table_contains(cfg->users, id)) {
@@ -176,7 +171,7 @@ char **
 sync_groups(UserCfg *cfg, const SyncRules *rules, const GPtrArray *entries, GPtrArray *said)
 {
     g_autoptr(GHashTable) spellings = spellings_of(cfg, rules);
-    g_autoptr(GHashTable) seen = set_new();
+    g_autoptr(GHashTable) seen = q_string_set_new();
 
     for (guint i = 0; i < entries->len; i++) {
         const SyncEntry *entry = entries->pdata[i];
@@ -189,7 +184,7 @@ sync_groups(UserCfg *cfg, const SyncRules *rules, const GPtrArray *entries, GPtr
             say(said, "group", id, "skipped: duplicate name");
         } else if (group == NULL) {
             group = g_new0(AccessGroup, 1);
-            *group = (AccessGroup){ .members = set_new(), .comment = g_strdup("") };
+            *group = (AccessGroup){ .members = q_string_set_new(), .comment = g_strdup("") };
             take_members(group, cfg, spellings, rules, entry);
             g_hash_table_insert(cfg->groups, g_strdup(id), group);
             say(said, "group", id, "added");

@@ -11,6 +11,7 @@
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "base/sorted.h"
+#include "base/string_list.h"
 #include "cfs/client/cluster_version.h"
 #include "sys/clock.h"
 
@@ -51,11 +52,7 @@ access_paths(const UserCfg *cfg)
         }
     }
     g_autoptr(GPtrArray) sorted = q_sorted_keys(set);
-    GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
-    for (guint i = 0; i < sorted->len; i++) {
-        g_ptr_array_add(paths, g_strdup(sorted->pdata[i]));
-    }
-    return paths;
+    return q_strings_copy(sorted);
 }
 
 /* clang-format off */

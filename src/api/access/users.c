@@ -6,6 +6,7 @@
 #include "access/users.h"
 #include "api/access/access_priv.h"
 #include "base/sorted.h"
+#include "base/string_list.h"
 
 /* Users of user.cfg; how all of it is changed. */
 
@@ -278,13 +279,6 @@ const ApiMethod api_access_user_read = {
 };
 
 static void
-replace(char **field, const char *text)
-{
-    g_free(*field);
-    *field = g_strdup(text);
-}
-
-static void
 apply_settings(ApiCall *call, AccessUser *user, const UserArgs *args)
 {
     const struct {
@@ -301,7 +295,7 @@ apply_settings(ApiCall *call, AccessUser *user, const UserArgs *args)
 
     for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
         if (api_given(call, texts[i].name) || *texts[i].field == NULL) {
-            replace(texts[i].field, texts[i].value != NULL ? texts[i].value : "");
+            q_string_replace(texts[i].field, texts[i].value != NULL ? texts[i].value : "");
         }
     }
     if (api_given(call, "enable")) {

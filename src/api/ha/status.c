@@ -7,6 +7,7 @@
 #include "base/hold_id.h"
 #include "base/sorted.h"
 #include "cfs/client/datacenter.h"
+#include "cfs/client/generation_json.h"
 #include "guest/config/file.h"
 #include "guest/node/paused.h"
 #include "ha/core/model/ends.h"
@@ -60,7 +61,7 @@ read_alive(CfsClient *cfs)
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         if (!q_json_bool(row, "dead", false)) {
-            bool guarded = !ha_generation_none(ha_generation_from_json(row, "guard"));
+            bool guarded = !ha_generation_none(cfs_generation_from_json(row, "guard"));
             Start start = q_is_hold_id(q_json_string(row, "start", NULL)) ? START_HELD
                           : guarded                                       ? START_GUARDED
                                                                           : START_UNGUARDED;

@@ -1,5 +1,6 @@
 #include "api/nodes/disk_users.h"
 #include <string.h>
+#include "api/files.h"
 #include "api/replication/removal.h"
 #include "cfs/client/queries.h"
 #include "guest/core/references.h"
@@ -9,14 +10,6 @@
 #include "storage/medium.h"
 #include "storage/plugins/iscsi.h"
 #include "storage/volume/claims.h"
-
-static StorageSet *
-read_storages(ApiCall *call, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-
-    return cfs != NULL ? storage_set_read(cfs, error) : NULL;
-}
 
 /* (transfer container) (element-type QSection): disabled ones too */
 static GPtrArray *
@@ -155,7 +148,7 @@ check_storages(StorageSet *set, const Disk *disk, const char *node, GError **err
 bool
 disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
 
     return set != NULL && check_storages(set, disk, call->node, error)
            && check_vms(&(Search){ call, set, disk->path, is_on_disk, .disk = disk }, error);
@@ -164,7 +157,7 @@ disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error)
 bool
 disk_users_may_serve(ApiCall *call, const Disk *disk, const char *node)
 {
-    g_autoptr(StorageSet) set = read_storages(call, NULL);
+    g_autoptr(StorageSet) set = api_read_storages(call, NULL);
 
     return set == NULL || !check_storages(set, disk, node, NULL);
 }
@@ -199,7 +192,7 @@ storages_on_pool(StorageSet *set, const char *node, const DiskPool *pool)
 bool
 disk_users_is_shared(ApiCall *call, const DiskPool *pool)
 {
-    g_autoptr(StorageSet) set = read_storages(call, NULL);
+    g_autoptr(StorageSet) set = api_read_storages(call, NULL);
     g_autoptr(GPtrArray) storages = set != NULL ? storages_on_pool(set, call->node, pool) : NULL;
 
     for (guint i = 0; storages != NULL && i < storages->len; i++) {
@@ -242,7 +235,7 @@ check_copies(const Search *search, const char *verb, GError **error)
 bool
 disk_users_check_pool(ApiCall *call, const DiskPool *pool, bool force, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GPtrArray) storages = set != NULL ? storages_on_pool(set, call->node, pool) : NULL;
     g_autofree char *what = g_strdup_printf("%s '%s'", pool->kind->noun, pool->name);
     Search search = { call,         set,           what, is_on_storages, .storages = storages,
@@ -277,7 +270,7 @@ disk_users_check_lun(ApiCall *call, const Disk *disk, bool force, GError **error
     if (wwid == NULL) {
         return true;
     }
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     Search search = { call, set, disk->path, is_same_lun, .wwid = wwid, .unknown = &unknown };
     return set != NULL && check_vms(&search, error)
            && (unknown == NULL || force || !disk_is_on_san(disk)
@@ -287,7 +280,7 @@ disk_users_check_lun(ApiCall *call, const Disk *disk, bool force, GError **error
 bool
 disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     Search search = { call, set, disk->path, .disk = disk, .force = force };
 
     return set != NULL && check_copies(&search, "wipe", error);
@@ -327,7 +320,7 @@ bool
 disk_users_check_storage(ApiCall *call, const DiskPool *pool, GError **error)
 {
     g_autoptr(StorageSet) set = api_require(call, "Datastore.Allocate", error, "/storage")
-                                    ? read_storages(call, error)
+                                    ? api_read_storages(call, error)
                                     : NULL;
 
     return set != NULL && disk_users_check_id(set, pool, error);
@@ -395,7 +388,7 @@ change_nodes_retrying(ApiCall *call, const char *id, bool add, GError **error)
 static void
 warn_of_small_blocks(ApiCall *call, const DiskPool *pool)
 {
-    g_autoptr(StorageSet) set = read_storages(call, NULL);
+    g_autoptr(StorageSet) set = api_read_storages(call, NULL);
     const QSection *storage = set != NULL ? storage_set_section(set, pool->name, NULL) : NULL;
 
     if (storage != NULL
@@ -410,7 +403,7 @@ warn_of_small_blocks(ApiCall *call, const DiskPool *pool)
 bool
 disk_users_adopt(ApiCall *call, const DiskPool *pool, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     Storage *storage = set != NULL ? storage_get(set, pool->name, NULL) : NULL;
 
     if (storage == NULL) {
@@ -451,7 +444,7 @@ disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error)
 bool
 disk_users_remove_storages(ApiCall *call, const DiskPool *pool, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GPtrArray) storages = set != NULL ? storages_on_pool(set, call->node, pool) : NULL;
 
     for (guint i = 0; storages != NULL && i < storages->len; i++) {

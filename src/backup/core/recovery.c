@@ -1,5 +1,6 @@
 #include "backup/core/recovery.h"
 #include "backup/core/progress.h"
+#include "base/numbers.h"
 #include "base/property_string.h"
 
 G_GNUC_PRINTF(2, 3)
@@ -33,14 +34,6 @@ vm_free(gpointer data)
     g_free(vm);
 }
 
-static gint
-compare_vmids(gconstpointer a, gconstpointer b)
-{
-    uint32_t one = *(const uint32_t *)a, other = *(const uint32_t *)b;
-
-    return (one > other) - (one < other);
-}
-
 /* Returns: (transfer full): sorted, with repeats */
 static GArray *
 wanted_vmids(const RecoveryPlan *plan, const GArray *backups)
@@ -53,7 +46,7 @@ wanted_vmids(const RecoveryPlan *plan, const GArray *backups)
     for (guint i = 0; plan->vmids == NULL && i < backups->len; i++) {
         g_array_append_val(vmids, g_array_index(backups, SiteBackup, i).vmid);
     }
-    g_array_sort(vmids, compare_vmids);
+    g_array_sort(vmids, q_compare_u32);
     return vmids;
 }
 
@@ -203,7 +196,7 @@ compare_start(gconstpointer a, gconstpointer b)
     if (one->order != other->order) {
         return (uint64_t)one->order < (uint64_t)other->order ? -1 : 1;
     }
-    return compare_vmids(&one->vmid, &other->vmid);
+    return q_compare_u32(&one->vmid, &other->vmid);
 }
 
 /* Returns: (transfer full) (nullable): what @node lacks */

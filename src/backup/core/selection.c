@@ -1,6 +1,7 @@
 #include "backup/core/selection.h"
 #include <stdlib.h>
 #include <string.h>
+#include "base/numbers.h"
 #include "base/property_string.h"
 
 struct BackupSelection {
@@ -12,14 +13,6 @@ struct BackupSelection {
 struct BackupCoverage {
     GPtrArray *selections;
 };
-
-static int
-compare_vmids(const void *a, const void *b)
-{
-    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
-
-    return (left > right) - (left < right);
-}
 
 GArray *
 backup_vmid_list(const char *text)
@@ -36,7 +29,7 @@ backup_vmid_list(const char *text)
             g_array_append_val(vmids, vmid);
         }
     }
-    g_array_sort(vmids, compare_vmids);
+    g_array_sort(vmids, q_compare_u32);
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
 
@@ -86,7 +79,7 @@ backup_selection_free(BackupSelection *selection)
 static bool
 contains(GArray *vmids, uint32_t vmid)
 {
-    return g_array_binary_search(vmids, &vmid, compare_vmids, NULL);
+    return g_array_binary_search(vmids, &vmid, q_compare_u32, NULL);
 }
 
 bool

@@ -1,5 +1,6 @@
 #include "cfs/client/client.h"
 #include "cfs/client/client_priv.h"
+#include "cfs/client/generation_json.h"
 #include <string.h>
 
 struct CfsTxn {

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/numbers.h"
 #include "base/sorted.h"
 #include "cfs/core/replica_priv.h"
 
@@ -279,21 +280,13 @@ add_record(Replica *r, StoreWrite *write, const char *key)
             value == NULL ? NULL : g_bytes_ref(value));
 }
 
-static int
-compare_inodes(gconstpointer a, gconstpointer b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 static void
 add_changes(Replica *r, StoreWrite *write)
 {
     g_autoptr(GPtrArray) keys = q_sorted_keys(r->dirty_records);
     uint64_t last = TREE_ROOT;
 
-    g_array_sort(r->dirty_entries, compare_inodes);
+    g_array_sort(r->dirty_entries, q_compare_u64);
     for (guint i = 0; i < r->dirty_entries->len; i++) {
         uint64_t inode = g_array_index(r->dirty_entries, uint64_t, i);
         const TreeEntry *entry = tree_find(r->accepted->tree, inode);

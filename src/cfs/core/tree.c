@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "base/error.h"
+#include "base/numbers.h"
 #include "cfs/core/tree_priv.h"
 
 /* A folder's entries by name, and what is needed to compare it without looking inside. */
@@ -302,14 +303,6 @@ tree_folder_digest(const Tree *tree, uint64_t inode)
     return node == NULL || node->folder == NULL ? (Digest){ 0 } : node->folder->digest;
 }
 
-static int
-compare_inodes(gconstpointer a, gconstpointer b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 GArray *
 tree_folders(const Tree *tree)
 {
@@ -323,14 +316,14 @@ tree_folders(const Tree *tree)
         if (node->folder != NULL)
             g_array_append_val(folders, node->entry->inode);
     }
-    g_array_sort(folders, compare_inodes);
+    g_array_sort(folders, q_compare_u64);
     return folders;
 }
 
 static int
 compare_entries(gconstpointer a, gconstpointer b)
 {
-    return compare_inodes(&(*(TreeEntry *const *)a)->inode, &(*(TreeEntry *const *)b)->inode);
+    return q_compare_u64(&(*(TreeEntry *const *)a)->inode, &(*(TreeEntry *const *)b)->inode);
 }
 
 GPtrArray *

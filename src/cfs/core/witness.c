@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/numbers.h"
 #include "cfs/core/replica_priv.h"
 
 /*
@@ -81,14 +82,6 @@ witness_lease_majority(const Replica *r, const Config *config, const GArray *dat
     return witness_majority(r, config, database_is_in, databases);
 }
 
-static int
-compare_ids(gconstpointer a, gconstpointer b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 /* (transfer full) The databases of the members that count, rising. */
 GArray *
 witness_members(const Replica *r, const Config *config, bool (*counts)(const Member *, uint64_t),
@@ -101,7 +94,7 @@ witness_members(const Replica *r, const Config *config, bool (*counts)(const Mem
         if (member->has_state && member_counts(r, config, member) && counts(member, at))
             g_array_append_val(databases, member->database);
     }
-    g_array_sort(databases, compare_ids);
+    g_array_sort(databases, q_compare_u64);
     return databases;
 }
 

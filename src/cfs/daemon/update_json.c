@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/text_encoding.h"
 #include "cfs/client/client_priv.h"
+#include "cfs/client/generation_json.h"
 #include "cfs/host/guard.h"
 #include "sys/paths.h"
 

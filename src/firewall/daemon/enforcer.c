@@ -1,4 +1,5 @@
 #include "firewall/daemon/enforcer.h"
+#include "base/string_list.h"
 #include "firewall/daemon/host.h"
 #include "firewall/daemon/log.h"
 #include "sys/log.h"
@@ -197,21 +198,6 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
     return true;
 }
 
-static bool
-same_macs(GHashTable *a, GHashTable *b)
-{
-    GHashTableIter iter;
-    gpointer name, mac;
-
-    g_hash_table_iter_init(&iter, a);
-    while (g_hash_table_iter_next(&iter, &name, &mac)) {
-        if (g_strcmp0(g_hash_table_lookup(b, name), mac) != 0) {
-            return false;
-        }
-    }
-    return g_hash_table_size(a) == g_hash_table_size(b);
-}
-
 bool
 fw_enforcer_follow_links(FwEnforcer *enforcer)
 {
@@ -219,7 +205,7 @@ fw_enforcer_follow_links(FwEnforcer *enforcer)
     g_autoptr(GHashTable) macs = fw_links_vnet_macs(enforcer->links);
     g_autoptr(GString) commands = g_string_new(NULL);
 
-    if (nft == NULL || !same_macs(macs, enforcer->vnet_macs)) {
+    if (nft == NULL || !q_string_tables_equal(macs, enforcer->vnet_macs)) {
         return false;
     }
     fw_links_assign_zones(enforcer->links, nft, commands);

@@ -1,6 +1,7 @@
 #include "firewall/daemon/good.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "base/string_list.h"
 #include "cfs/client/queries.h"
 #include "firewall/load.h"
 #include "sys/clock.h"
@@ -33,12 +34,6 @@ typedef struct {
     GHashTable *waiting;
     int64_t now_ms, due_ms;
 } Batch;
-
-static GHashTable *
-string_table_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-}
 
 /* Whether the present text of @source has been there for @wait_ms. */
 static bool
@@ -172,9 +167,10 @@ fw_good_update(FwGood *good, const FwInputs *inputs)
     }
     g_autofree const FwSource **sources = q_sorted_values(inputs->sources);
     g_autoptr(CfsTxn) txn = cfs_txn_new();
-    Batch batch = {
-        .txn = txn, .waiting = string_table_new(), .now_ms = q_clock_mono_ms(), .due_ms = G_MAXINT64
-    };
+    Batch batch = { .txn = txn,
+                    .waiting = q_string_table_new(),
+                    .now_ms = q_clock_mono_ms(),
+                    .due_ms = G_MAXINT64 };
 
     for (const FwSource **source = sources; *source != NULL; source++) {
         add_source(good, &batch, *source);
@@ -218,8 +214,8 @@ fw_good_new(CfsClient *cfs)
     FwGood *good = g_new0(FwGood, 1);
 
     good->cfs = cfs;
-    good->valid = string_table_new();
-    good->waiting = string_table_new();
+    good->valid = q_string_table_new();
+    good->waiting = q_string_table_new();
     return good;
 }
 

@@ -1,5 +1,6 @@
 #include "guest/config/file.h"
 #include <string.h>
+#include "base/numbers.h"
 #include "base/round_trip.h"
 #include "base/section_config.h"
 #include "base/text_lines.h"
@@ -100,14 +101,6 @@ guest_file_check_digest(const GuestFile *file, const char *digest, const char *c
 
 /* ------------------------------------------------------------------ who has what */
 
-static int
-compare_ids(gconstpointer a, gconstpointer b)
-{
-    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
-
-    return (left > right) - (left < right);
-}
-
 static bool
 parse_conf_name(const char *name, uint32_t *vmid)
 {
@@ -143,7 +136,7 @@ guest_list(CfsClient *cfs, const char *node, GError **error)
             g_array_append_val(list, vmid);
         }
     }
-    g_array_sort(list, compare_ids);
+    g_array_sort(list, q_compare_u32);
     return list;
 }
 

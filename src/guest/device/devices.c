@@ -8,6 +8,7 @@
 #include "guest/device/pci.h"
 #include "guest/device/pci_device.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 
 #define USB "/sys/bus/usb/devices/"
 #define HUGE_PAGES "/sys/kernel/mm/hugepages/hugepages-"
@@ -133,19 +134,6 @@ check_usb(const char *key, const QPropertyString *usb, const GuestMapped *mapped
 
 /* ------------------------------------------------------------------ huge pages */
 
-static bool
-write_sys(const char *path, const char *text, GError **error)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool done = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    int reason = errno;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done || q_set_error_errno(error, reason, "%s", path);
-}
-
 static int64_t
 read_pages(const char *pool, const char *name)
 {
@@ -161,7 +149,7 @@ write_pages(const char *pool, const char *name, int64_t pages, GError **error)
     g_autofree char *path = g_build_filename(pool, name, NULL);
     g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, pages);
 
-    return write_sys(path, text, error) || q_prefix_error(error, "hugepages: ");
+    return q_sysfs_write(path, text, error) || q_prefix_error(error, "hugepages: ");
 }
 
 static int64_t

@@ -1,5 +1,6 @@
 #include "guest/device/facts.h"
 #include <string.h>
+#include "base/string_list.h"
 #include "cfs/client/constants.h"
 #include "cfs/client/datacenter.h"
 #include "guest/config/host.h"
@@ -58,12 +59,6 @@ typedef struct {
     GHashTable *found; /* resources of disks that exist */
     int64_t found_until_ms, backing_until_ms;
 } Publisher;
-
-static GHashTable *
-string_set_new(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-}
 
 static void
 config_file_free(gpointer data)
@@ -150,7 +145,7 @@ static bool
 read_all_configs(Publisher *publisher, CfsClient *cfs)
 {
     g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", NULL);
-    g_autoptr(GHashTable) present = string_set_new();
+    g_autoptr(GHashTable) present = q_string_table_new();
     bool complete = nodes != NULL;
 
     for (guint n = 0; complete && n < nodes->len; n++) {
@@ -177,7 +172,7 @@ read_all_configs(Publisher *publisher, CfsClient *cfs)
 static bool
 read_configs(Publisher *publisher, CfsClient *cfs)
 {
-    g_autoptr(GHashTable) changed = string_set_new();
+    g_autoptr(GHashTable) changed = q_string_table_new();
     GHashTableIter iter;
     gpointer path;
     bool complete = true;
@@ -259,7 +254,8 @@ scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
     gpointer file;
 
     read_hardware(publisher, cfs);
-    *pass = (Pass){ string_set_new(), publisher->seen, publisher->hardware, string_set_new() };
+    *pass =
+        (Pass){ q_string_table_new(), publisher->seen, publisher->hardware, q_string_table_new() };
     pass->hardware.host_cpu_vms = guest_cpu_passthrough_vms();
     look_up_common(cfs, pass);
     g_hash_table_iter_init(&iter, publisher->files);
@@ -296,7 +292,7 @@ look_up_paths(Publisher *publisher, CfsClient *cfs, StorageSet *set)
 
     g_mutex_lock(&publisher->lock);
     g_autoptr(GHashTable) names = g_hash_table_ref(publisher->scanned->paths);
-    *pass = (Pass){ .missing = string_set_new(), .seen = publisher->scanned->seen };
+    *pass = (Pass){ .missing = q_string_table_new(), .seen = publisher->scanned->seen };
     g_mutex_unlock(&publisher->lock);
     if (q_clock_mono_ms() >= publisher->found_until_ms) {
         g_hash_table_foreach_remove(publisher->found, has_prefix, (char *)"volume ");
@@ -453,7 +449,7 @@ guest_facts_publish(Runner *runner, const char *program)
     g_mutex_init(&publisher->lock);
     publisher->changed = g_async_queue_new();
     g_async_queue_push(publisher->changed, g_strdup(""));
-    publisher->found = string_set_new();
+    publisher->found = q_string_table_new();
     publisher->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, config_file_free);
     publisher->scanner = runner_add(runner, &scanner_job, publisher);
     publisher->path_checker = runner_add(runner, &path_job, publisher);

@@ -15,6 +15,7 @@
 #include "guest/qemu/sockets_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 #include "sys/paths.h"
 
 /* One file for each VM, with lines "MAJOR:MINOR ESCAPED-PATH". */
@@ -90,14 +91,6 @@ record_path(uint32_t vmid)
     return g_strdup_printf(RECORDS "/%u", vmid);
 }
 
-static long
-fdinfo_number(const char *fdinfo, const char *key, int base)
-{
-    const char *line = fdinfo != NULL ? strstr(fdinfo, key) : NULL;
-
-    return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
-}
-
 static void
 add_line(GHashTable *lines, const NfsMount *mount, const char *path)
 {
@@ -117,13 +110,13 @@ add_file(GHashTable *lines, const GPtrArray *mounts, pid_t pid, const char *fd)
     }
     g_autofree char *info_path = g_strdup_printf("/proc/%d/fdinfo/%s", (int)pid, fd);
     g_autofree char *info = q_file_read(info_path, TEXT_MAX_BYTES, NULL, NULL);
-    if ((fdinfo_number(info, "\nflags:", 8) & O_ACCMODE) == O_RDONLY) {
+    if ((q_fdinfo_number(info, "\nflags:", 8) & O_ACCMODE) == O_RDONLY) {
         return;
     }
     for (guint i = 0; i < mounts->len; i++) {
         const NfsMount *mount = mounts->pdata[i];
 
-        if (mount->id == fdinfo_number(info, "\nmnt_id:", 10)) {
+        if (mount->id == q_fdinfo_number(info, "\nmnt_id:", 10)) {
             add_line(lines, mount, path);
         }
     }

@@ -6,12 +6,14 @@
 #include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "base/numbers.h"
 #include "guest/confine/confinement.h"
 #include "guest/core/schema.h"
 #include "guest/qemu/kill_mark.h"
 #include "storage/node/disk_fault_record.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
@@ -23,28 +25,13 @@ guest_pid_path(uint32_t vmid)
     return g_strdup_printf(Q_GUEST_RUN_DIR "/%u.pid", vmid);
 }
 
-/* QEMU holds a write lock on its pid file until it exits. Returns: the holder; 0: none */
-static pid_t
-pid_file_holder(const char *pid_path)
-{
-    struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
-    int fd = open(pid_path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0) {
-        return 0;
-    }
-    bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK && lock.l_pid > 0;
-    close(fd);
-    return held ? lock.l_pid : 0;
-}
-
 /* Whether the command line of @pid holds "-pidfile PATH": nobody but this guest's QEMU does.
  * Reading it waits for the lock on the process's memory map, which a stuck QEMU may never release;
  * so the pid file's lock decides where there is one. */
 static bool
 is_qemu_of(pid_t pid, const char *pid_path)
 {
-    pid_t holder = pid_file_holder(pid_path);
+    pid_t holder = q_file_lock_holder(pid_path); /* QEMU holds that lock until it exits */
 
     if (holder != 0) {
         return holder == pid;
@@ -111,14 +98,6 @@ guest_running(uint32_t vmid)
     return guest_process(vmid, NULL);
 }
 
-static int
-compare_vmids(gconstpointer a, gconstpointer b)
-{
-    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 GArray *
 guest_list_running(void)
 {
@@ -128,7 +107,7 @@ guest_list_running(void)
     for (guint i = 0; gates != NULL && i < gates->len; i++) {
         g_array_append_val(vmids, ((const Gate *)gates->pdata[i])->vmid);
     }
-    g_array_sort(vmids, compare_vmids);
+    g_array_sort(vmids, q_compare_u32);
     for (guint i = vmids->len; i-- > 0;) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
 

@@ -4,21 +4,9 @@
 #include <unistd.h>
 #include "guest/core/qemu_args.h"
 #include "guest/volume/live_restore_priv.h"
+#include "sys/fd.h"
 
 /* The overlays that take the guest's writes during a live restore. */
-
-static bool
-sync_directory(const char *path, GError **error)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool done =
-        (fd >= 0 && fsync(fd) == 0) || q_set_error_errno(error, errno, "cannot write '%s'", path);
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done;
-}
 
 bool
 live_restore_make_directory(LiveRestore *restore, const char *parent, GError **error)
@@ -34,9 +22,10 @@ live_restore_make_directory(LiveRestore *restore, const char *parent, GError **e
                || (q_file_make_dir(parent, 0755, error)
                    && (symlink(restore->directory, entry) == 0
                        || q_set_error_errno(error, errno, "cannot create '%s'", entry))))
-           && q_file_make_dir(restore->directory, 0700, error) && sync_directory(Q_STATE_DIR, error)
-           && sync_directory(LIVE_RESTORE_INDEX_DIR, error)
-           && (parent == NULL || sync_directory(parent, error));
+           && q_file_make_dir(restore->directory, 0700, error)
+           && q_sync_path(Q_STATE_DIR, O_DIRECTORY, error)
+           && q_sync_path(LIVE_RESTORE_INDEX_DIR, O_DIRECTORY, error)
+           && (parent == NULL || q_sync_path(parent, O_DIRECTORY, error));
 }
 
 char *
@@ -79,7 +68,7 @@ live_restore_mark_copied(const LiveRestore *restore, const char *key, GError **e
 
     return (access(copied, F_OK) == 0 || rename(overlay, copied) == 0
             || q_set_error_errno(error, errno, "cannot rename '%s'", overlay))
-           && sync_directory(restore->directory, error);
+           && q_sync_path(restore->directory, O_DIRECTORY, error);
 }
 
 void

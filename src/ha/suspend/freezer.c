@@ -72,12 +72,6 @@ typedef struct {
     FileSync *sync;
 } Thaw;
 
-static CfsGeneration
-to_cfs(HaGeneration generation)
-{
-    return (CfsGeneration){ generation.epoch, generation.sequence };
-}
-
 static QmpFence *
 monitor_of(const Freezer *freezer, uint32_t vmid)
 {
@@ -315,8 +309,7 @@ ask_to_stop(Freezer *freezer, const HaStep *step, const GPtrArray *gates)
         const Gate *gate = gates->pdata[i];
         g_autofree char *sid = g_strdup_printf("vm:%u", gate->vmid);
 
-        if (!gate->populated
-            || cfs_generation_compare(gate->generation, to_cfs(step->generation)) != 0
+        if (!gate->populated || cfs_generation_compare(gate->generation, step->generation) != 0
             || ha_suspended_find(step->vms, sid) != NULL) {
             continue;
         }
@@ -519,7 +512,7 @@ freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, in
     g_autoptr(GPtrArray) subjects = ask_to_stop(freezer, step, gates);
     /* The last t/4 is left for the block, and for killing the VMs that have not drained. */
     Freeze freeze = {
-        .generation = to_cfs(step->generation),
+        .generation = step->generation,
         .plan = plan,
         .subjects = subjects,
         .host_obstacle = blocks_host_obstacle(plan->exemptions),
@@ -576,7 +569,7 @@ freezer_move(const HaStep *step, GError **error)
     if (!guest_running(vmid)) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "its QEMU process has died");
     }
-    if (!gate_move_frozen(vmid, to_cfs(step->generation), error)) {
+    if (!gate_move_frozen(vmid, step->generation, error)) {
         return false;
     }
     kill_tasks(vmid); /* afterwards, because an exiting process cannot be moved */
@@ -628,7 +621,7 @@ void
 freezer_thaw(Freezer *freezer, HaStep *step, const FreezerPlan *plan)
 {
     uint32_t vmid = ha_sid_vmid(((const HaSuspended *)step->vms->pdata[0])->sid);
-    CfsGeneration generation = to_cfs(step->generation);
+    CfsGeneration generation = step->generation;
     g_autoptr(GArray) pids = gate_members(generation, vmid, "cgroup.procs");
     g_autoptr(GError) error = NULL;
 

@@ -48,12 +48,6 @@ struct HaLocalEnd {
 
 /* ------------------------------------------------------------------ S29 */
 
-static CfsGeneration
-to_cfs(HaGeneration generation)
-{
-    return (CfsGeneration){ generation.epoch, generation.sequence };
-}
-
 static FreezerPlan *
 plan_of(HaLocalEnd *end)
 {
@@ -76,7 +70,7 @@ find_victims(HaGeneration generation, GError **error)
     for (guint i = 0; i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
 
-        if (cfs_generation_compare(gate->generation, to_cfs(generation)) == 0
+        if (cfs_generation_compare(gate->generation, generation) == 0
             && guest_frozen_find(note, gate->vmid) == NULL) {
             g_autoptr(GArray) pids = gate_pids(gate->vmid);
             g_array_append_vals(victims, pids->data, pids->len);
@@ -126,19 +120,19 @@ kill_and_prove(HaLocalEnd *end, HaGeneration generation)
     g_autoptr(FreezerPlan) plan = plan_of(end);
     g_autofree char *marker = marker_path(generation);
 
-    gate_set_frozen(to_cfs(generation), 0, true, NULL);
+    gate_set_frozen(generation, 0, true, NULL);
     g_autoptr(GArray) victims = find_victims(generation, &error);
     if (victims == NULL || victims->len > 0) {
         g_file_set_contents_full(marker, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
     }
     if (victims == NULL) { /* what could not be looked at is not proven (S30) */
-        gate_close(to_cfs(generation), PROOF_WAIT_MS, NULL);
+        gate_close(generation, PROOF_WAIT_MS, NULL);
         return g_strdup_printf("cannot read the cgroups of HA VMs: %s", error->message);
     }
     g_autoptr(WritePaths) paths = write_paths_find(plan->storages, victims, false);
     g_autoptr(FileSync) sync = file_sync_new(paths->cached);
     file_sync_hold(sync, HOLD_WAIT_MS);
-    if (!gate_close(to_cfs(generation), PROOF_WAIT_MS, &error)) {
+    if (!gate_close(generation, PROOF_WAIT_MS, &error)) {
         return g_strdup(error->message);
     }
     file_sync_begin(sync);
@@ -264,7 +258,7 @@ run_step(HaLocalEnd *end, HaStep *step, int kill_ms)
         blocks_lift(end->blocks, &error);
         break;
     case HA_STEP_BOOST:
-        gate_boost(to_cfs(step->generation));
+        gate_boost(step->generation);
         break;
     case HA_STEP_RELAX:
         gate_boost_end();

@@ -14,6 +14,7 @@
 #include "storage/core/storage_fault.h"
 #include "storage/core/type.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 #include "sys/paths.h"
 
 enum { TEXT_MAX_BYTES = 16 * 1024 * 1024 };
@@ -358,14 +359,6 @@ reach_of_node(const Scan *scan, const char *file, const char *link)
     return S_ISBLK(status.st_mode) ? reach_of_device(scan->map, status.st_rdev) : REACH_LOCAL;
 }
 
-static long
-fdinfo_number(const char *fdinfo, const char *key, int base)
-{
-    const char *line = strstr(fdinfo, key);
-
-    return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
-}
-
 /* A FUSE export of guest/device/tpm.c or guest/qemu/volume_file.c. Its writes reach a disk only
  * through a daemon in the same gate, whose files count instead. It cannot be flushed while that
  * daemon is frozen or dead. */
@@ -377,7 +370,7 @@ is_export(const char *file, const char *fdinfo)
      * file the inode number 1. */
     return (strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate"))
            || strcmp(file, VOLUME_FILE_EXPORT) == 0
-           || (strcmp(file, "/") == 0 && fdinfo_number(fdinfo, "\nino:", 10) == 1);
+           || (strcmp(file, "/") == 0 && q_fdinfo_number(fdinfo, "\nino:", 10) == 1);
 }
 
 static void
@@ -391,13 +384,13 @@ scan_file(const Scan *scan, const char *fd)
     }
     g_autofree char *name = g_build_filename("fdinfo", fd, NULL);
     g_autofree char *info = read_text(scan->proc, name);
-    long flags = info != NULL ? fdinfo_number(info, "\nflags:", 8) : O_RDONLY;
+    long flags = info != NULL ? q_fdinfo_number(info, "\nflags:", 8) : O_RDONLY;
     if ((flags & O_ACCMODE) == O_RDONLY || is_export(file, info)) {
         return;
     }
     Reach reach = g_str_has_prefix(file, "/dev/")
                       ? reach_of_node(scan, file, link)
-                      : reach_of_file(scan, file, fdinfo_number(info, "\nmnt_id:", 10));
+                      : reach_of_file(scan, file, q_fdinfo_number(info, "\nmnt_id:", 10));
     note_reach(scan->paths, reach, file);
     if (reach != REACH_LOCAL && (flags & O_DIRECT) == 0) {
         OpenFile cached = { scan->pid, (int)strtol(fd, NULL, 10) };

@@ -9,6 +9,7 @@
 #include "ha/watchdog/watchdog_wire.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/loop.h"
 
 enum { RETRY_MS = 100, TEST_WAIT_S = 3, FILE_MAX_BYTES = 64 * 1024 };
 
@@ -51,18 +52,9 @@ attach(WatchdogClient *client, GSource *source, GSourceFunc func)
 }
 
 static void
-detach(GSource **source)
-{
-    if (*source != NULL) {
-        g_source_destroy(*source);
-        g_clear_pointer(source, g_source_unref);
-    }
-}
-
-static void
 drop(WatchdogClient *client)
 {
-    detach(&client->readable);
+    q_source_clear(&client->readable);
     if (client->fd >= 0) {
         close(client->fd);
         client->fd = -1;
@@ -233,7 +225,7 @@ on_retry(gpointer data)
     }
     client->said_away = false;
     if (client->fd >= 0) { /* else its first request could not be sent */
-        detach(&client->retry);
+        q_source_clear(&client->retry);
     }
     client->news(client->data);
     return G_SOURCE_CONTINUE;
@@ -413,8 +405,8 @@ watchdog_client_free(WatchdogClient *client)
     if (client == NULL) {
         return;
     }
-    detach(&client->readable);
-    detach(&client->retry);
+    q_source_clear(&client->readable);
+    q_source_clear(&client->retry);
     g_main_context_unref(client->context);
     if (client->fd >= 0) {
         close(client->fd);

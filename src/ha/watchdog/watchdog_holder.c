@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "sys/kernel_files.h"
 
 enum { WAIT_MS = 200, PRIORITY = 1 };
 
@@ -60,38 +61,24 @@ watchdog_holder_start(const char *path, int fd, GError **error)
     return pid;
 }
 
-/* Returns: 0 if there is none */
-static pid_t
-find_holder(const char *path)
-{
-    struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0) {
-        return 0;
-    }
-    bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK && lock.l_pid > 0;
-    close(fd);
-    return held ? lock.l_pid : 0;
-}
-
 bool
 watchdog_holder_runs(const char *path)
 {
-    return find_holder(path) != 0;
+    return q_file_lock_holder(path) != 0;
 }
 
 void
 watchdog_holder_stop(const char *path)
 {
-    pid_t pid = find_holder(path);
+    pid_t pid = q_file_lock_holder(path);
     int fd = pid != 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
 
     if (fd < 0) {
         return;
     }
     /* The second lookup rules out that the pid was reused before pidfd_open(). */
-    if (find_holder(path) == pid && syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0) == 0) {
+    if (q_file_lock_holder(path) == pid
+        && syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0) == 0) {
         poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, WAIT_MS);
     }
     close(fd);

@@ -21,12 +21,6 @@ ha_guest_path(const char *node, uint32_t vmid)
     return g_strdup_printf("nodes/%s/qemu-server/%u.conf", node, vmid);
 }
 
-static CfsGeneration
-to_cfs(HaGeneration generation)
-{
-    return (CfsGeneration){ generation.epoch, generation.sequence };
-}
-
 /* The file as the decision knew it. */
 static const HaFile *
 file_at(const Build *build, const char *path, uint64_t version, GError **error)
@@ -156,7 +150,7 @@ recover(Build *build, const HaChange *change, GError **error)
         cfs_txn_if_version(build->txn, record, change->sync_version);
     }
     if (change->fenced) {
-        cfs_txn_if_fenced(build->txn, change->node, to_cfs(change->generation));
+        cfs_txn_if_fenced(build->txn, change->node, change->generation);
         cfs_txn_if_dead(build->txn, vmid);
     } else {
         cfs_txn_if_run(build->txn, vmid, NULL);
@@ -189,7 +183,7 @@ resume(Build *build, const HaChange *change)
 
     cfs_txn_if_version(build->txn, path, change->version);
     cfs_txn_if_resumable(build->txn, vmid, change->start_id, change->lineage);
-    cfs_txn_guard(build->txn, vmid, to_cfs(change->generation));
+    cfs_txn_guard(build->txn, vmid, change->generation);
     return true;
 }
 
@@ -281,9 +275,9 @@ record_off(Build *build, const HaChange *change)
     };
 
     if (change->count == HA_OFF_RUNNING) {
-        cfs_txn_if_lease(build->txn, change->from, to_cfs(change->fenced_at));
+        cfs_txn_if_lease(build->txn, change->from, change->fenced_at);
     }
-    cfs_txn_off(build->txn, change->node, change->text, to_cfs(change->generation),
+    cfs_txn_off(build->txn, change->node, change->text, change->generation,
                 (int64_t)change->version, states[change->count]);
     return true;
 }
@@ -318,7 +312,7 @@ add_change(Build *build, const HaChange *change, GError **error)
         cfs_txn_remove(build->txn, "ha/groups.cfg");
         return true;
     case HA_CHANGE_GIVE:
-        cfs_txn_if_fenced(build->txn, change->node, to_cfs(change->generation));
+        cfs_txn_if_fenced(build->txn, change->node, change->generation);
         cfs_txn_lease_give(build->txn, change->node);
         return true;
     case HA_CHANGE_OFF:
@@ -333,7 +327,7 @@ add_change(Build *build, const HaChange *change, GError **error)
         return write_history(build, change, error);
     case HA_CHANGE_GUARD:
         cfs_txn_if_run(build->txn, vmid, change->start_id);
-        cfs_txn_guard(build->txn, vmid, to_cfs(change->generation));
+        cfs_txn_guard(build->txn, vmid, change->generation);
         return true;
     case HA_CHANGE_RUN_CLEAR:
         cfs_txn_if_run(build->txn, vmid, change->start_id);
@@ -351,7 +345,7 @@ ha_commit_txn(const HaCommit *commit, const HaMirror *mirror, const char *node, 
     bool ok = true;
 
     if (commit->lease != NULL) {
-        cfs_txn_if_lease(txn, commit->lease, to_cfs(commit->generation));
+        cfs_txn_if_lease(txn, commit->lease, commit->generation);
     }
     for (guint i = 0; ok && i < commit->changes->len; i++) {
         ok = add_change(&build, commit->changes->pdata[i], error);

@@ -2,28 +2,6 @@
 #include <string.h>
 #include "base/sorted.h"
 
-HaGeneration
-ha_generation_from_json(JsonObject *object, const char *name)
-{
-    JsonArray *pair = q_json_array(object, name);
-
-    if (pair == NULL || json_array_get_length(pair) != 2) {
-        return (HaGeneration){ 0, 0 };
-    }
-    return (HaGeneration){ json_array_get_int_element(pair, 0),
-                           json_array_get_int_element(pair, 1) };
-}
-
-void
-ha_generation_to_json(JsonObject *object, const char *name, HaGeneration generation)
-{
-    JsonArray *pair = json_array_new();
-
-    json_array_add_int_element(pair, generation.epoch);
-    json_array_add_int_element(pair, generation.sequence);
-    json_object_set_array_member(object, name, pair);
-}
-
 void
 ha_file_derive(const HaFile *file, gpointer derived, GDestroyNotify free_func)
 {

@@ -86,8 +86,4 @@ void ha_mirror_look(HaMirror *mirror);
  * shows now. Returns: false: not connected, and no news will come of it */
 bool ha_mirror_catch_up(HaMirror *mirror);
 
-/* [E,S] of the control socket; absent: {0,0}. */
-HaGeneration ha_generation_from_json(JsonObject *object, const char *name);
-void ha_generation_to_json(JsonObject *object, const char *name, HaGeneration generation);
-
 HaLeaseTimes ha_mirror_lease_times(JsonObject *lease); /* of a response to lease.get */

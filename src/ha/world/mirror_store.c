@@ -2,6 +2,7 @@
 #include "base/presence.h"
 #include "base/datacenter_cfg.h"
 #include "base/datacenter_good.h"
+#include "cfs/client/generation_json.h"
 #include "cfs/client/text.h"
 #include "guest/node/steward.h"
 #include "ha/core/model/status.h"
@@ -158,8 +159,8 @@ take_lease(HaMirror *mirror, const char *name, JsonObject *ok)
             g_strcmp0(q_json_string(old, telling[i], ""), q_json_string(ok, telling[i], "")) != 0;
     }
     if (!differs) {
-        differs = ha_generation_compare(ha_generation_from_json(old, "generation"),
-                                        ha_generation_from_json(ok, "generation"))
+        differs = ha_generation_compare(cfs_generation_from_json(old, "generation"),
+                                        cfs_generation_from_json(ok, "generation"))
                       != 0
                   || q_json_int(old, "serial", 0) != q_json_int(ok, "serial", 0);
     }

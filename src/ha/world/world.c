@@ -3,6 +3,7 @@
 #include "base/section_config.h"
 #include "base/sorted.h"
 #include "cfs/client/datacenter.h"
+#include "cfs/client/generation_json.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "guest/core/node_config.h"
@@ -299,7 +300,7 @@ run_of(JsonObject *row)
     run->node = g_strdup(q_json_string(row, "node", ""));
     run->boot = g_strdup(q_json_string(row, "boot", ""));
     run->start_id = g_strdup(q_json_string(row, "start", ""));
-    run->guard = ha_generation_from_json(row, "guard");
+    run->guard = cfs_generation_from_json(row, "guard");
     run->power_off = q_json_bool(row, "power_off", false);
     /* cfsd knows of every proof of S34; those that the row does not spell out come in as stated. */
     run->stated_dead = q_json_bool(row, "dead", false);
@@ -775,7 +776,7 @@ add_leases(HaWorld *world, const HaMirror *mirror)
         }
         view->node = g_strdup(q_json_string(lease, "node", ""));
         view->boot = g_strdup(q_json_string(lease, "boot", ""));
-        view->generation = ha_generation_from_json(lease, "generation");
+        view->generation = cfs_generation_from_json(lease, "generation");
         view->times = ha_mirror_lease_times(lease);
         view->heard_s = ha_world_online(world, view->node) ? 0 : heard_s(lease);
         g_hash_table_replace(world->leases, g_strdup(name), view);
@@ -794,7 +795,7 @@ add_offs(HaWorld *world, const HaMirror *mirror)
 
         off->node = g_strdup(q_json_string(row, "node", ""));
         off->boot = g_strdup(q_json_string(row, "boot", ""));
-        off->manager = ha_generation_from_json(row, "manager");
+        off->manager = cfs_generation_from_json(row, "manager");
         off->deadline_s = q_json_int(row, "deadline", 0);
         /* An unknown word is a run that may live. */
         off->state = strcmp(state, "done") == 0     ? HA_OFF_DONE

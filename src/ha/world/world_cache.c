@@ -1,6 +1,7 @@
 #include "ha/world/world_cache.h"
 #include <string.h>
 #include "base/data_history.h"
+#include "base/string_list.h"
 #include "ha/world/world_priv.h"
 #include "replication/core/sync.h"
 
@@ -21,12 +22,6 @@ typedef struct {
     GHashTable *sids;
     GHashTable *paths; /* of VM files that have changed */
 } Stale;
-
-static GHashTable *
-new_set(void)
-{
-    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-}
 
 /* ------------------------------------------------------------------ ha/resources.cfg */
 
@@ -276,7 +271,7 @@ ha_world_cache_update(HaWorldCache *cache, HaWorld *last, const char *node, cons
 {
     g_autoptr(HaWorld) old = last;
     g_autoptr(GHashTable) changes = ha_mirror_take_changes(cache->mirror);
-    g_autoptr(GHashTable) sids = new_set(), paths = new_set();
+    g_autoptr(GHashTable) sids = q_string_set_new(), paths = q_string_set_new();
     bool reuses = changes != NULL && old != NULL && old->error == NULL;
     Stale stale = { !reuses, sids, paths };
     WorldSeed seed = { .configs = world_configs_new() };

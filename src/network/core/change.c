@@ -1,5 +1,6 @@
 #include "network/core/change.h"
 #include <string.h>
+#include "base/string_list.h"
 
 /* One device is built on another. */
 typedef struct {
@@ -17,15 +18,9 @@ edge_clear(gpointer data)
 }
 
 static bool
-contains(GPtrArray *names, const char *name)
-{
-    return g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL);
-}
-
-static bool
 add_once(GPtrArray *names, const char *name)
 {
-    bool is_new = !contains(names, name);
+    bool is_new = !q_strings_contain(names, name);
 
     if (is_new) {
         g_ptr_array_add(names, g_strdup(name));
@@ -123,7 +118,7 @@ has_lower_in(GPtrArray *names, const GArray *edges, const char *name)
     for (guint i = 0; i < edges->len; i++) {
         const Edge *edge = &g_array_index(edges, Edge, i);
 
-        if (strcmp(edge->upper, name) == 0 && contains(names, edge->lower)) {
+        if (strcmp(edge->upper, name) == 0 && q_strings_contain(names, edge->lower)) {
             return true;
         }
     }
@@ -232,7 +227,7 @@ sets_mtu(const Interfaces *file, const GPtrArray *names, const char *name)
     for (guint i = 0; !set && i < names->len; i++) {
         g_autoptr(GPtrArray) ports = ports_of(file, names->pdata[i]);
 
-        set = contains(ports, name) && option(file, names->pdata[i], "mtu") != NULL;
+        set = q_strings_contain(ports, name) && option(file, names->pdata[i], "mtu") != NULL;
     }
     return set;
 }
@@ -282,7 +277,7 @@ check_ports(const NetworkChange *change, const char *name, JsonObject *now, GErr
         const char *port = ports->pdata[i];
         JsonObject *device = network_state_device(now, port);
         bool was_missing =
-            contains(old_ports, port) && network_state_device(change->state, port) == NULL;
+            q_strings_contain(old_ports, port) && network_state_device(change->state, port) == NULL;
 
         if (!was_missing
             && (device == NULL || strcmp(q_json_string(device, "master", ""), name) != 0)) {

@@ -68,12 +68,6 @@ generation_reset(ReplicaGeneration *generation)
 }
 
 static bool
-is_in(GPtrArray *volumes, const char *volid)
-{
-    return volumes != NULL && g_ptr_array_find_with_equal_func(volumes, volid, g_str_equal, NULL);
-}
-
-static bool
 take_out(GPtrArray *volumes, const char *volid)
 {
     guint place;
@@ -317,13 +311,13 @@ replica_duty(const Replica *replica)
 bool
 replica_has(const Replica *replica, const char *volid)
 {
-    return replica->now.seq > 0 && is_in(replica->now.volumes, volid);
+    return replica->now.seq > 0 && q_strings_contain(replica->now.volumes, volid);
 }
 
 bool
 replica_is_partial(const Replica *replica, const char *volid)
 {
-    return is_in(replica->partial, volid);
+    return q_strings_contain(replica->partial, volid);
 }
 
 void
@@ -468,7 +462,7 @@ replica_begin_undo(Replica *replica, GPtrArray *volids)
 bool
 replica_needs_undo(const Replica *replica, const char *volid)
 {
-    return is_in(replica->undo, volid);
+    return q_strings_contain(replica->undo, volid);
 }
 
 void
@@ -638,7 +632,7 @@ replica_keep_only(Replica *replica, GPtrArray *volids)
 
     for (size_t k = 0; k < G_N_ELEMENTS(lists); k++) {
         for (guint i = lists[k] != NULL ? lists[k]->len : 0; i-- > 0;) {
-            if (!is_in(volids, lists[k]->pdata[i])) {
+            if (!q_strings_contain(volids, lists[k]->pdata[i])) {
                 g_ptr_array_remove_index(lists[k], i);
             }
         }
@@ -674,7 +668,7 @@ replica_usable(const Replica *replica, GPtrArray *volumes, const char **missing)
     const ReplicaGeneration *newest = replica_newest(replica);
 
     for (guint i = 0; i < volumes->len; i++) {
-        if (newest->seq == 0 || !is_in(newest->volumes, volumes->pdata[i])) {
+        if (newest->seq == 0 || !q_strings_contain(newest->volumes, volumes->pdata[i])) {
             if (missing != NULL) {
                 *missing = volumes->pdata[i];
             }
@@ -689,7 +683,7 @@ replica_half(const Replica *replica, GPtrArray *volumes)
 {
     for (guint i = 0; replica->state != REPLICA_PROMOTED && i < volumes->len; i++) {
         if (replica_is_partial(replica, volumes->pdata[i])
-            && !is_in(replica_newest(replica)->volumes, volumes->pdata[i])) {
+            && !q_strings_contain(replica_newest(replica)->volumes, volumes->pdata[i])) {
             return volumes->pdata[i];
         }
     }

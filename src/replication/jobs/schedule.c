@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "base/numbers.h"
 #include "base/text_lines.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/queries.h"
@@ -126,7 +127,7 @@ retry_failed(GPtrArray *jobs, const JobSource *turn, const char *target)
         const ReplicationJob *job = jobs->pdata[i];
         g_auto(ReplicationState) state = { 0 };
 
-        if (strcmp(job->target, target) == 0 && job_source_has_vm(turn->here, job->vmid)) {
+        if (strcmp(job->target, target) == 0 && q_ids_contain(turn->here, job->vmid)) {
             replication_read_state(job->id, &state);
             if (state.fail_count > 0) {
                 replication_request_now(job->id, NULL);
@@ -170,7 +171,7 @@ local_jobs(GPtrArray *jobs, const JobSource *turn)
     GPtrArray *ours = g_ptr_array_new();
 
     for (guint i = 0; i < jobs->len; i++) {
-        if (job_source_has_vm(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
+        if (q_ids_contain(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
             g_ptr_array_add(ours, jobs->pdata[i]);
         }
     }
@@ -203,7 +204,7 @@ choose(GPtrArray *jobs, const JobSource *turn, GHashTable *busy, GHashTable *onl
 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        if (job_source_has_vm(turn->here, job->vmid) && strcmp(job->target, turn->node) != 0) {
+        if (q_ids_contain(turn->here, job->vmid) && strcmp(job->target, turn->node) != 0) {
             add_due(busy, due, job, online, zone);
         }
     }
@@ -262,7 +263,7 @@ tell_times(CfsClient *cfs, GPtrArray *jobs, const JobSource *turn)
 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        if (job_source_has_vm(turn->here, job->vmid)) {
+        if (q_ids_contain(turn->here, job->vmid)) {
             json_object_set_array_member(times, job->id, job_times(job, online, zone));
         }
     }

@@ -1,5 +1,6 @@
 #include "replication/replica/diverged_restore.h"
 #include <string.h>
+#include "base/string_list.h"
 #include "guest/config/branches.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
@@ -61,12 +62,6 @@ log_line(const Restore *restore, const char *format, ...)
     g_autofree char *line = g_strdup_vprintf(format, arguments);
     va_end(arguments);
     restore->call.say(line, restore->call.data);
-}
-
-static bool
-contains(GPtrArray *volumes, const char *volid)
-{
-    return g_ptr_array_find_with_equal_func(volumes, volid, g_str_equal, NULL);
 }
 
 static bool
@@ -194,7 +189,7 @@ check_set(const Restore *restore, GError **error)
         if (!replica_find(restore->set, kept, &exists, error)) {
             return false;
         }
-        if (!exists || contains(owned, kept)) {
+        if (!exists || q_strings_contain(owned, kept)) {
             return q_set_error(error, Q_ERROR_CONFLICT,
                                "cannot restore '%s': its volume '%s' is %s", restore->options->name,
                                kept, exists ? "in the VM's configuration" : "missing");
@@ -222,7 +217,7 @@ check_disks(const Restore *restore, GError **error)
     for (guint i = 0; i < needed->len; i++) {
         const char *volid = needed->pdata[i];
 
-        if (!contains(restore->volids, volid) && !guest_volume_is_cloudinit(volid)) {
+        if (!q_strings_contain(restore->volids, volid) && !guest_volume_is_cloudinit(volid)) {
             return q_set_error(error, Q_ERROR_CONFLICT,
                                "'%s' has no data for the disk '%s': detach that disk first",
                                restore->options->name, volid);
@@ -438,7 +433,7 @@ configure_volume(Restore *restore, const char *volid, GError **error)
             guest_volume_moved(config, image->key, volid, volume->size_bytes);
         }
     }
-    if (!contains(owned, volid) && !guest_volume_is_cloudinit(volid)) {
+    if (!q_strings_contain(owned, volid) && !guest_volume_is_cloudinit(volid)) {
         log_line(restore, "WARN: the VM no longer has '%s': adding it as an unused disk", volid);
         guest_keep_volume(config, volid, restore->call.vmid);
     }
@@ -559,7 +554,7 @@ log_result(const Restore *restore)
     for (guint i = 0; i < images->len; i++) {
         const GuestImage *image = images->pdata[i];
 
-        if (!contains(restore->volids, image->volume)) {
+        if (!q_strings_contain(restore->volids, image->volume)) {
             log_line(restore, "WARN: %s is not replicated, and keeps its present data", image->key);
         }
     }

@@ -1,21 +1,11 @@
 #include "replication/state/job_source.h"
 #include <string.h>
+#include "base/numbers.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
 #include "replication/state/files.h"
 #include "sys/log.h"
-
-bool
-job_source_has_vm(GArray *here, uint32_t vmid)
-{
-    for (guint i = 0; i < here->len; i++) {
-        if (g_array_index(here, uint32_t, i) == vmid) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* The job that copied to this node copies back to where the guest was. */
 static char *
@@ -31,7 +21,7 @@ turn_round(const char *text, gpointer data, GError **error)
         uint32_t vmid = 0;
         g_autofree char *id = replication_id_parse(q_section_id(section), &vmid, NULL);
 
-        if (id == NULL || !job_source_has_vm(local->here, vmid)
+        if (id == NULL || !q_ids_contain(local->here, vmid)
             || g_strcmp0(source, local->node) == 0) {
             continue;
         }
@@ -46,7 +36,7 @@ turn_round(const char *text, gpointer data, GError **error)
 static bool
 has_arrived(const ReplicationJob *job, const JobSource *local)
 {
-    return job_source_has_vm(local->here, job->vmid) && g_strcmp0(job->source, local->node) != 0;
+    return q_ids_contain(local->here, job->vmid) && g_strcmp0(job->source, local->node) != 0;
 }
 
 /* A7: the last run from an earlier stay of the VM on this node says nothing about its replica. */

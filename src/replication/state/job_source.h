@@ -8,8 +8,6 @@ typedef struct {
     GArray *here;     /* (element-type uint32_t): its VMs */
 } JobSource;
 
-bool job_source_has_vm(GArray *here, uint32_t vmid);
-
 /** job_source_is_outdated: whether a job of a local VM names another source. Logs that job. */
 bool job_source_is_outdated(GPtrArray *jobs, const JobSource *local);
 

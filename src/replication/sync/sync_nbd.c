@@ -3,6 +3,7 @@
 #include <stdckdint.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "base/numbers.h"
 #include "replication/wire/stream.h"
 
 #define GREETING_MAGIC 0x4e42444d41474943U
@@ -34,17 +35,6 @@ put(uint8_t *to, uint64_t value, int bytes)
         *to++ = (uint8_t)(value >> 8 * (bytes - 1 - i));
     }
     return to;
-}
-
-static uint64_t
-take(const uint8_t *from, int bytes)
-{
-    uint64_t value = 0;
-
-    for (int i = 0; i < bytes; i++) {
-        value = value << 8 | from[i];
-    }
-    return value;
 }
 
 static bool
@@ -85,10 +75,10 @@ open_export(int fd, const uint8_t *data, size_t length, uint32_t *volume)
 {
     size_t end = 0;
 
-    if (length < 4 || ckd_add(&end, 4, take(data, 4)) || end > length) {
+    if (length < 4 || ckd_add(&end, 4, q_big_endian(data, 4)) || end > length) {
         return false;
     }
-    g_autofree char *name = g_strndup((const char *)data + 4, take(data, 4));
+    g_autofree char *name = g_strndup((const char *)data + 4, q_big_endian(data, 4));
     g_auto(GStrv) parts = g_strsplit(name, "-", 2);
     guint64 number = 0, size_bytes = 0;
     uint8_t reply[128], *at = reply;
@@ -116,9 +106,9 @@ sync_nbd_handshake(int fd, uint32_t *volume)
     if (!send_bytes(fd, head, end) || !read_all(fd, head, 4)) {
         return false;
     }
-    while (read_all(fd, head, 16) && take(head, 8) == OPTION_MAGIC) {
-        uint32_t option = (uint32_t)take(head + 8, 4);
-        size_t length = take(head + 12, 4);
+    while (read_all(fd, head, 16) && q_big_endian(head, 8) == OPTION_MAGIC) {
+        uint32_t option = (uint32_t)q_big_endian(head + 8, 4);
+        size_t length = q_big_endian(head + 12, 4);
 
         if (length > sizeof data || !read_all(fd, data, length)) {
             return false;
@@ -138,13 +128,13 @@ sync_nbd_receive(int fd, SyncNbdWrite *write, uint8_t *buffer)
 {
     uint8_t head[28];
 
-    if (!read_all(fd, head, sizeof head) || take(head, 4) != REQUEST_MAGIC) {
+    if (!read_all(fd, head, sizeof head) || q_big_endian(head, 4) != REQUEST_MAGIC) {
         return false;
     }
-    uint64_t command = take(head + 6, 2);
-    *write = (SyncNbdWrite){ .cookie = take(head + 8, 8),
-                             .offset = take(head + 16, 8),
-                             .length = (uint32_t)take(head + 24, 4),
+    uint64_t command = q_big_endian(head + 6, 2);
+    *write = (SyncNbdWrite){ .cookie = q_big_endian(head + 8, 8),
+                             .offset = q_big_endian(head + 16, 8),
+                             .length = (uint32_t)q_big_endian(head + 24, 4),
                              .is_zero = command == COMMAND_WRITE_ZEROES };
     int64_t end = 0;
     if (ckd_add(&end, write->offset, write->length)) {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/numbers.h"
 #include "guest/config/file.h"
 #include "guest/qemu/process.h"
 #include "replication/state/files.h"
@@ -77,17 +78,6 @@ sync_schedule_request(const char *job)
 }
 
 static bool
-is_here(GArray *here, uint32_t vmid)
-{
-    for (guint i = 0; i < here->len; i++) {
-        if (g_array_index(here, uint32_t, i) == vmid) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool
 stopped_needs_run(CfsClient *cfs, const ReplicationJob *job)
 {
     if (!sync_job_needs_run(cfs, job)) {
@@ -123,7 +113,7 @@ is_obsolete(CfsClient *cfs, GPtrArray *jobs, GArray *here, uint32_t vmid)
     if (vmid == 0 || sync_job_find_active(jobs, vmid) != NULL) {
         return false;
     }
-    if (is_here(here, vmid)) {
+    if (q_ids_contain(here, vmid)) {
         return !sync_session_exists(vmid) && !guest_sync_is_mirrored(vmid);
     }
     g_autofree char *node = guest_find_node(cfs, vmid, &error);
@@ -156,7 +146,7 @@ sync_schedule(CfsClient *cfs, GPtrArray *jobs, GArray *here, GHashTable *online)
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
 
-        if (sync_job_is_active(job) && is_here(here, job->vmid)
+        if (sync_job_is_active(job) && q_ids_contain(here, job->vmid)
             && strcmp(job->target, cfs_client_node(cfs)) != 0
             && g_hash_table_contains(online, job->target) && is_due(cfs, job)) {
             start_session(job->id);

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <string.h>
 #include "base/error_json.h"
+#include "base/numbers.h"
 #include "cluster/peer_stream.h"
 #include "sys/clock.h"
 
@@ -200,17 +201,6 @@ put(guint8 *to, uint64_t value, int bytes)
     }
 }
 
-static uint64_t
-take(const guint8 *from, int bytes)
-{
-    uint64_t value = 0;
-
-    for (int i = 0; i < bytes; i++) {
-        value = value << 8 | from[i];
-    }
-    return value;
-}
-
 /* Who is silent may have died, and is not waited for a second time; who has closed is there. */
 static QError
 code_of(const GError *cause)
@@ -341,10 +331,10 @@ replication_receive(ReplicationStream *stream, ReplicationMessage *message, GErr
     if (!read_all(stream, head, HEAD_BYTES, error)) {
         return false;
     }
-    *message = (ReplicationMessage){ .kind = (ReplicationKind)take(head, 4),
-                                     .volume = (uint32_t)take(head + 4, 4),
-                                     .offset = take(head + 8, 8),
-                                     .length = take(head + 16, 8) };
+    *message = (ReplicationMessage){ .kind = (ReplicationKind)q_big_endian(head, 4),
+                                     .volume = (uint32_t)q_big_endian(head + 4, 4),
+                                     .offset = q_big_endian(head + 8, 8),
+                                     .length = q_big_endian(head + 16, 8) };
     if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_TWIN
         || (has_payload(message->kind) && message->length > REPLICATION_PAYLOAD_MAX)) {
         return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the other node");

@@ -1,4 +1,5 @@
 #include "sim/cfs/check_config.h"
+#include "base/numbers.h"
 #include "sim/cfs/witness.h"
 
 typedef struct {
@@ -65,14 +66,6 @@ is_listed(const Config *config, const SimNode *node, const SimPoint *point)
     return false;
 }
 
-static int
-compare_ids(gconstpointer a, gconstpointer b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 /* @newest: (out): the newest epoch that one of them has installed. Only these can vouch to the
  * register: who has no vote may follow an epoch and lack what was acknowledged there without it. */
 static GArray *
@@ -98,7 +91,7 @@ databases_of(const SimDisks *disks, const Config *config, SimMask mask, uint64_t
             *newest = MAX(*newest, point->installed.number);
         }
     }
-    g_array_sort(databases, compare_ids);
+    g_array_sort(databases, q_compare_u64);
     return databases;
 }
 

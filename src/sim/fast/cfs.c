@@ -1,5 +1,7 @@
 #include "sim/fast/fast_priv.h"
 #include <string.h>
+#include "base/numbers.h"
+#include "base/string_list.h"
 
 /*
  * The cluster filesystem as the managers meet it: one history made by majorities. An update is
@@ -159,9 +161,7 @@ GPtrArray *
 state_commands(State *state)
 {
     if (!state->own_commands) {
-        GPtrArray *copy = g_ptr_array_new_with_free_func(g_free);
-        for (guint i = 0; i < state->world.commands->len; i++)
-            g_ptr_array_add(copy, g_strdup(state->world.commands->pdata[i]));
+        GPtrArray *copy = q_strings_copy(state->world.commands);
         g_ptr_array_unref(state->world.commands);
         state->world.commands = copy;
         state->own_commands = true;
@@ -365,13 +365,6 @@ accepted_free(Accepted *accepted)
     g_free(accepted);
 }
 
-static gint
-compare_ms(gconstpointer a, gconstpointer b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 /* When a majority of the voters will have it on disk; -1: too few disks work. */
 static int64_t
 disk_time(Fast *fast, const Ring *ring)
@@ -387,7 +380,7 @@ disk_time(Fast *fast, const Ring *ring)
     }
     if (!net_decides(fast, ring, count))
         return -1;
-    qsort(times, count, sizeof *times, compare_ms);
+    qsort(times, count, sizeof *times, q_compare_i64);
     return times[MIN(net_members(fast->state) / 2, count - 1)];
 }
 

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/string_list.h"
 #include "sim/fast/fast_priv.h"
 
 /*
@@ -15,13 +16,6 @@ guest_of(Fast *fast, State *state, const FaultPlan *plan)
     return fault_managed(fast, state, plan->host);
 }
 
-static void
-replace(char **text, const char *value)
-{
-    g_free(*text);
-    *text = g_strdup(value);
-}
-
 /* ------------------------------------------------------------------ guests */
 
 static bool
@@ -31,7 +25,7 @@ lock(Fast *fast, State *state, gpointer data)
     const FaultPlan *plan = data;
     HaConfig *config = guest_of(fast, state, plan);
 
-    replace(&config->lock, locks[plan->what % G_N_ELEMENTS(locks)]);
+    q_string_replace(&config->lock, locks[plan->what % G_N_ELEMENTS(locks)]);
     config->version++;
     return true;
 }
@@ -196,7 +190,7 @@ add_group(Fast *fast, State *state, gpointer data)
                         fault_bit(plan->what, 7)),
         g_free);
     state->world.groups_version++;
-    replace(&guest_of(fast, state, plan)->group, "g");
+    q_string_replace(&guest_of(fast, state, plan)->group, "g");
     state->world.resources_version++;
     return true;
 }

@@ -1,4 +1,5 @@
 #include "base/json.h"
+#include "base/numbers.h"
 #include "sim/fast/fast_priv.h"
 #include "sim/usage.h"
 #include <string.h>
@@ -215,13 +216,6 @@ print_totals(const Fuzz *fuzz, int64_t sim_s)
         printf("},\"first_violation\":null}\n");
 }
 
-static gint
-compare_ms(gconstpointer a, gconstpointer b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static void
 print_failovers(const Fuzz *fuzz)
 {
@@ -229,7 +223,7 @@ print_failovers(const Fuzz *fuzz)
 
     if (times->len == 0)
         return;
-    g_array_sort(times, compare_ms);
+    g_array_sort(times, q_compare_i64);
     printf("%u failovers with nothing else going on: median %" G_GINT64_FORMAT
            " ms, longest %" G_GINT64_FORMAT " ms\n",
            times->len, g_array_index(times, int64_t, times->len / 2),

@@ -1,6 +1,7 @@
 #include "storage/config/lock.h"
 #include <string.h>
 #include "cfs/client/client_priv.h"
+#include "cfs/client/generation_json.h"
 #include "storage/core/type.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -1,5 +1,6 @@
 #include "storage/core/claim_file.h"
 #include <string.h>
+#include "base/sorted.h"
 
 /* A file has the line "run START_ID", and a line "VMID MODE OWNERS KEY VOLUME" for each claim. */
 
@@ -94,12 +95,6 @@ claim_file_parse(const char *text)
     return file;
 }
 
-static gint
-compare_lines(gconstpointer one, gconstpointer other)
-{
-    return strcmp(*(char *const *)one, *(char *const *)other);
-}
-
 char *
 claim_file_text(const ClaimFile *file)
 {
@@ -113,7 +108,7 @@ claim_file_text(const ClaimFile *file)
                         g_strdup_printf("%u %s %s %s %s\n", claim->vmid, mode_names[claim->mode],
                                         claim->owners, claim->key, claim->volume));
     }
-    g_ptr_array_sort(lines, compare_lines);
+    g_ptr_array_sort(lines, q_strcmp_ptr);
     if (file->run != nullptr) {
         g_string_append_printf(text, "run %s\n", file->run);
     }

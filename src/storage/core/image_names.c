@@ -1,5 +1,6 @@
 #include "storage/core/image_names.h"
 #include <string.h>
+#include "base/numbers.h"
 #include "base/property_string.h"
 
 /* Sources: QEMU's documentation, "Qcow2 Image File Format"; VMware, "Virtual Disk Format 1.1". */
@@ -42,17 +43,6 @@ add_name(GPtrArray *names, ImageRole role, char *name, const char *format)
     g_ptr_array_add(names, added);
 }
 
-static uint64_t
-big_endian(const uint8_t *bytes, size_t count)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < count; i++) {
-        value = value << 8 | bytes[i];
-    }
-    return value;
-}
-
 static bool
 refuse_header(const char *format, GError **error)
 {
@@ -68,7 +58,7 @@ parse_extensions(const uint8_t *head, uint64_t at, uint64_t end, GPtrArray *name
         if (end - at < 8) {
             return refuse_header("qcow2", error);
         }
-        uint64_t type = big_endian(head + at, 4), length = big_endian(head + at + 4, 4);
+        uint64_t type = q_big_endian(head + at, 4), length = q_big_endian(head + at + 4, 4);
         const char *text = (const char *)head + at + 8;
 
         if (type == 0) {
@@ -94,12 +84,12 @@ parse_qcow2(const uint8_t *head, size_t length, GPtrArray *names, GError **error
     if (length < QCOW2_V3_HEADER_BYTES || memcmp(head, "QFI\xfb", 4) != 0) {
         return refuse_header("qcow2", error);
     }
-    uint64_t version = big_endian(head + QCOW2_VERSION_AT, 4);
-    uint64_t cluster_bits = big_endian(head + QCOW2_CLUSTER_BITS_AT, 4);
-    uint64_t backing_at = big_endian(head + QCOW2_BACKING_OFFSET_AT, 8);
-    uint64_t backing_bytes = backing_at != 0 ? big_endian(head + QCOW2_BACKING_LENGTH_AT, 4) : 0;
+    uint64_t version = q_big_endian(head + QCOW2_VERSION_AT, 4);
+    uint64_t cluster_bits = q_big_endian(head + QCOW2_CLUSTER_BITS_AT, 4);
+    uint64_t backing_at = q_big_endian(head + QCOW2_BACKING_OFFSET_AT, 8);
+    uint64_t backing_bytes = backing_at != 0 ? q_big_endian(head + QCOW2_BACKING_LENGTH_AT, 4) : 0;
     uint64_t first =
-        version == 2 ? QCOW2_V2_HEADER_BYTES : big_endian(head + QCOW2_HEADER_LENGTH_AT, 4);
+        version == 2 ? QCOW2_V2_HEADER_BYTES : q_big_endian(head + QCOW2_HEADER_LENGTH_AT, 4);
     g_autofree char *format = NULL;
 
     if (version < 2 || version > 3 || cluster_bits > QCOW2_MAX_CLUSTER_BITS || backing_at > length
@@ -156,7 +146,7 @@ parse_vmdk(const uint8_t *head, size_t length, GPtrArray *names, GError **error)
     }
     if (is_sparse) {
         /* Without a capacity it stands for a descriptor, which can be anywhere in the file. */
-        return big_endian(head + VMDK_CAPACITY_AT, 8) != 0 || refuse_header("VMDK", error);
+        return q_big_endian(head + VMDK_CAPACITY_AT, 8) != 0 || refuse_header("VMDK", error);
     }
     g_autofree char *text = g_strndup((const char *)head, length);
     if (length >= IMAGE_HEAD_MAX_BYTES || !g_str_has_prefix(text, "# Disk DescriptorFile")) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/sorted.h"
 #include "storage/files/open.h"
 
 enum { IMAGE_LEVELS = 3 }; /* images/100/vm-100-disk-0/disk.raw on btrfs */
@@ -84,12 +85,6 @@ is_reached_by_link(const Search *search, const char *folder)
     return false;
 }
 
-static int
-compare_paths(gconstpointer a, gconstpointer b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static GPtrArray *
 find_links(const QSection *section, bool needs_approval)
 {
@@ -106,7 +101,7 @@ find_links(const QSection *section, bool needs_approval)
             search_directory(&search, folder, strcmp(*content, "images") == 0 ? IMAGE_LEVELS : 1);
         }
     }
-    g_ptr_array_sort(search.found, compare_paths);
+    g_ptr_array_sort(search.found, q_strcmp_ptr);
     return search.found;
 }
 

@@ -11,6 +11,7 @@
 #include "base/property_string.h"
 #include "storage/node/command.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 #include "sys/process.h"
 
 #define BY_ID "/dev/disk/by-id"
@@ -34,18 +35,10 @@ sysfs_of(const char *path)
     return realpath(link, NULL);
 }
 
-static char *
-read_attribute(const char *sysfs, const char *name)
-{
-    g_autofree char *path = g_build_filename(sysfs, name, NULL);
-
-    return g_strchomp(q_file_read_or_empty(path));
-}
-
 static bool
 is_partition(const char *sysfs)
 {
-    g_autofree char *number = read_attribute(sysfs, "partition");
+    g_autofree char *number = q_sysfs_read(sysfs, "partition");
 
     return *number != '\0';
 }
@@ -65,7 +58,7 @@ whole_disk_of(const char *sysfs)
 static bool
 is_multipath(const char *sysfs)
 {
-    g_autofree char *uuid = read_attribute(sysfs, "dm/uuid");
+    g_autofree char *uuid = q_sysfs_read(sysfs, "dm/uuid");
 
     return g_str_has_prefix(uuid, "mpath-");
 }
@@ -164,7 +157,7 @@ check_process(const Disk *disk, uint32_t pid, GError **error)
         g_autofree char *file = g_file_read_link(link, NULL);
 
         if (file != NULL && disk_overlaps(disk, file)) {
-            g_autofree char *name = read_attribute(process, "comm");
+            g_autofree char *name = q_sysfs_read(process, "comm");
 
             return q_set_error(error, Q_ERROR_BUSY, "%s is in use: process %u (%s) has %s open",
                                disk->path, pid, name, file);
@@ -181,7 +174,7 @@ check_loops(const Disk *disk, GError **error)
 
     for (guint i = 0; i < loops->len; i++) {
         g_autofree char *sysfs = g_build_filename("/sys/block", loops->pdata[i], NULL);
-        g_autofree char *file = read_attribute(sysfs, "loop/backing_file");
+        g_autofree char *file = q_sysfs_read(sysfs, "loop/backing_file");
 
         if (disk_overlaps(disk, file)) {
             return q_set_error(error, Q_ERROR_BUSY, "%s is in use by /dev/%s", disk->path,
@@ -298,7 +291,7 @@ static char *
 loop_id(const char *sysfs)
 {
     g_autofree char *path = device_of(sysfs);
-    g_autofree char *boot = read_attribute("/proc/sys/kernel/random", "boot_id");
+    g_autofree char *boot = q_sysfs_read("/proc/sys/kernel/random", "boot_id");
     struct loop_info64 info = { 0 };
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
@@ -320,7 +313,7 @@ hardware_id(const char *sysfs)
         is_multipath(sysfs) ? first_related(sysfs, "slaves") : g_strdup(sysfs);
 
     for (size_t i = 0; i < G_N_ELEMENTS(attributes); i++) {
-        g_autofree char *wwid = read_attribute(device, attributes[i]);
+        g_autofree char *wwid = q_sysfs_read(device, attributes[i]);
 
         if (q_matches("(naa|eui|uuid)\\.[0-]*[1-9a-fA-F][0-9a-fA-F-]*", wwid)) {
             return g_strconcat("wwid:", wwid, NULL);
@@ -365,7 +358,7 @@ disk_identity(const Disk *disk)
     if (sysfs == NULL) {
         return NULL;
     }
-    g_autofree char *whole = whole_disk_of(sysfs), *number = read_attribute(sysfs, "partition");
+    g_autofree char *whole = whole_disk_of(sysfs), *number = q_sysfs_read(sysfs, "partition");
     g_autofree char *id = hardware_id(whole);
     if (id == NULL) {
         id = content_id(whole);
@@ -379,7 +372,7 @@ find_partition(const Disk *disk, const char *number)
 {
     for (guint i = 1; i < disk->parts->len; i++) {
         g_autofree char *sysfs = sysfs_of(disk->parts->pdata[i]);
-        g_autofree char *own = sysfs != NULL ? read_attribute(sysfs, "partition") : NULL;
+        g_autofree char *own = sysfs != NULL ? q_sysfs_read(sysfs, "partition") : NULL;
 
         if (g_strcmp0(own, number) == 0) {
             return disk_find(disk->parts->pdata[i], NULL);

@@ -6,17 +6,10 @@
 #include <unistd.h>
 #include "storage/node/scsi_disk.h"
 #include "sys/file.h"
+#include "sys/kernel_files.h"
 
 /* As for reads and writes: after a timeout the kernel may reset the LUN. */
 enum { INQUIRY_MS = 30000 };
-
-static char *
-read_attribute(const char *sysfs, const char *name)
-{
-    g_autofree char *path = g_build_filename(sysfs, name, NULL);
-
-    return g_strchomp(q_file_read_or_empty(path));
-}
 
 /* @link: in sysfs, to a disk or partition. Local disks, and those without a WWID, are not asked. */
 static ScsiDiskState
@@ -34,7 +27,7 @@ verify_path(const char *link, SanDevices *devices)
     const char *name = block + strlen("/block/");
     g_autofree char *disk = g_strndup(name, strcspn(name, "/"));
     g_autofree char *whole = g_build_filename("/sys/block", disk, NULL);
-    g_autofree char *state = read_attribute(whole, "device/state");
+    g_autofree char *state = q_sysfs_read(whole, "device/state");
     g_autoptr(GPtrArray) scanned = scsi_disk_scanned_wwids(disk);
 
     devices->has_luns = true;
@@ -79,7 +72,7 @@ verify_stack(dev_t device, SanDevices *devices)
 
     g_ptr_array_add(stack, g_strdup_printf("/sys/dev/block/%u:%u", major(device), minor(device)));
     for (guint i = 0; i < stack->len; i++) {
-        g_autofree char *uuid = read_attribute(stack->pdata[i], "dm/uuid");
+        g_autofree char *uuid = q_sysfs_read(stack->pdata[i], "dm/uuid");
         g_autoptr(GPtrArray) slaves = slaves_of(stack->pdata[i]);
 
         if (g_str_has_prefix(uuid, "mpath-")) {

@@ -1,5 +1,6 @@
 #include "witness/core/register.h"
 #include <string.h>
+#include "base/numbers.h"
 
 enum { MEMBERS_MAX = 64 };
 
@@ -64,14 +65,6 @@ witness_members_text(const GArray *members)
     return g_string_free(text, FALSE);
 }
 
-static int
-compare_ids(gconstpointer a, gconstpointer b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 static bool
 parse_number(const char *text, guint base, uint64_t *value)
 {
@@ -90,7 +83,7 @@ witness_members_parse(const char *text)
             return NULL;
         g_array_append_val(members, id);
     }
-    g_array_sort(members, compare_ids);
+    g_array_sort(members, q_compare_u64);
     return g_steal_pointer(&members);
 }
 

@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <string.h>
+#include "cfs/client/generation_json.h"
 #include "cfs/core/tree.h"
 #include "sys/clock.h"
 #include "socket_world.h"

@@ -1,6 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client/client_priv.h"
+#include "cfs/client/generation_json.h"
 #include "ha/keeper.h"
 #include "ha/world/mirror.h"
 #include "rpc/server.h"
@@ -40,7 +41,7 @@ op_take(CfsRequest *request, gpointer data)
     Bench *bench = data;
     JsonObject *ok = json_object_new();
 
-    ha_generation_to_json(ok, "generation", (HaGeneration){ 5, ++bench->takes });
+    cfs_generation_to_json(ok, "generation", (HaGeneration){ 5, ++bench->takes });
     g_assert_cmpint(q_json_int(cfs_request_arguments(request), "lapse_ms", 0), ==,
                     bench->timing.lapse_ms);
     refuse_or_ok(request, bench->take_error, ok);

@@ -1,4 +1,5 @@
 #include "ha/core/crm/crm_priv.h"
+#include "base/string_list.h"
 #include "ha/core/crm/frozen.h"
 #include "ha/core/fencing/proof.h"
 #include "ha/core/fencing/unkillable.h"
@@ -78,15 +79,6 @@ ha_service_find_move(HaState from, HaState to)
     return NULL;
 }
 
-static void
-replace(char **text, const char *value)
-{
-    char *copy = g_strdup(value);
-
-    g_free(*text);
-    *text = copy;
-}
-
 void
 service_request_stopped(HaRound *round, const HaService *service)
 {
@@ -163,10 +155,10 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
                                    HA_F_TIMEOUT, timeout_s, HA_F_END));
     service->state = state;
     if (node != NULL)
-        replace(&service->node, node);
-    replace(&service->target, target);
+        q_string_replace(&service->node, node);
+    q_string_replace(&service->target, target);
     bool as_commanded = state == HA_STATE_MIGRATE && g_strcmp0(target, service->command_node) == 0;
-    replace(&service->options, as_commanded ? service->command_options : NULL);
+    q_string_replace(&service->options, as_commanded ? service->command_options : NULL);
     service->timeout_s = timeout_s;
     service->was_running =
         state == HA_STATE_MIGRATE && !round->crm->omits_was_running && is_running(round, service);
@@ -199,7 +191,7 @@ step_stopped(HaRound *round, HaService *service)
     if (config != NULL && config->node != NULL && !g_str_equal(config->node, service->node)) {
         round_report(round, service->sid, "is on %s now, no longer on %s", config->node,
                      service->node);
-        replace(&service->node, config->node);
+        q_string_replace(&service->node, config->node);
     }
     if (pending_command_run_stopped(round, service))
         return;
@@ -496,7 +488,7 @@ started_move(HaRound *round, HaService *service, const char *chosen)
     service_set(round, service, live ? HA_STATE_MIGRATE : HA_STATE_RELOCATE, service->node, target,
                 -1);
     if (is_optional)
-        replace(&service->options, HA_MOVE_OPTIONAL);
+        q_string_replace(&service->options, HA_MOVE_OPTIONAL);
 }
 
 /* Whoever waits for the node to be empty is to know why it is not: once, until that changes. */
@@ -561,7 +553,7 @@ step_started(HaRound *round, HaService *service)
         if (node != HA_NODE_MAINTENANCE || lost)
             return;
         if (service->maintenance_node == NULL || !keeps_home(round, service))
-            replace(&service->maintenance_node, service->node);
+            q_string_replace(&service->maintenance_node, service->node);
     }
     if (request != HA_REQUEST_STARTED) {
         if (service->command_node != NULL)
@@ -671,7 +663,7 @@ follow_configuration(HaRound *round, HaService *service)
         return;
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_NODE_UPDATED, HA_F_SID, service->sid, HA_F_FROM,
                                    service->node, HA_F_TO, config->node, HA_F_END));
-    replace(&service->node, config->node);
+    q_string_replace(&service->node, config->node);
     service->running = false;
     g_free(service->uid);
     service->uid = round_uid(round);

@@ -1,6 +1,7 @@
 #include "ha/core/model/domains.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "base/string_list.h"
 
 const char *
 ha_domain_of(const HaWorld *world, const char *node)
@@ -19,12 +20,6 @@ ha_domain_is_shared(const HaWorld *world, const char *node, const char *other)
                          : g_strcmp0(node, other) == 0;
 }
 
-static bool
-contains(GPtrArray *names, const char *name)
-{
-    return g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL);
-}
-
 /* @names: (transfer full) */
 static char **
 to_strv(GPtrArray *names)
@@ -40,7 +35,7 @@ ha_domain_labels(const HaWorld *world)
     GPtrArray *labels = g_ptr_array_new();
 
     for (guint i = 0; nodes[i] != NULL; i++) {
-        if (nodes[i]->domain != NULL && !contains(labels, nodes[i]->domain)) {
+        if (nodes[i]->domain != NULL && !q_strings_contain(labels, nodes[i]->domain)) {
             g_ptr_array_add(labels, g_strdup(nodes[i]->domain));
         }
     }
@@ -97,7 +92,7 @@ ha_domains_expand(const HaWorld *world, const char *const *names, char ***expand
             return false;
         }
         for (char **node = nodes; *node != NULL; node++) {
-            if (!g_strv_contains(names, *node) && !contains(all, *node)) {
+            if (!g_strv_contains(names, *node) && !q_strings_contain(all, *node)) {
                 g_ptr_array_add(all, g_strdup(*node));
             }
         }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/property_string.h"
+#include "base/string_list.h"
 #include "base/text_lines.h"
 #include "ha/core/model/copies.h"
 #include "ha/core/model/fields.h"
@@ -10,9 +11,7 @@
 int
 ha_generation_compare(HaGeneration a, HaGeneration b)
 {
-    if (a.epoch != b.epoch)
-        return a.epoch < b.epoch ? -1 : 1;
-    return a.sequence < b.sequence ? -1 : a.sequence > b.sequence;
+    return cfs_generation_compare(a, b);
 }
 
 bool
@@ -24,8 +23,7 @@ ha_generation_none(HaGeneration generation)
 char *
 ha_generation_text(HaGeneration generation)
 {
-    return g_strdup_printf("%" G_GUINT64_FORMAT ".%" G_GUINT64_FORMAT, generation.epoch,
-                           generation.sequence);
+    return cfs_generation_text(generation);
 }
 
 bool
@@ -401,13 +399,6 @@ ha_datacenter_free(HaDatacenter *datacenter)
     q_json_fields_free(ha_datacenter_fields, datacenter);
 }
 
-static void
-replace(char **text, const char *value)
-{
-    g_free(*text);
-    *text = g_strdup(value);
-}
-
 static bool
 fencing_parse(const char *text, HaFencing *fencing)
 {
@@ -431,9 +422,9 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
 
     q_parse_bool(value, &on);
     if (g_str_equal(section, "ha") && g_str_equal(key, "shutdown_policy"))
-        replace(&datacenter->shutdown_policy, value);
+        q_string_replace(&datacenter->shutdown_policy, value);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "profile"))
-        replace(&datacenter->profile, value);
+        q_string_replace(&datacenter->profile, value);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "tolerance"))
         datacenter->tolerance_s = (int)g_ascii_strtoll(value, NULL, 10);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "reboot_wait"))
@@ -445,7 +436,7 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
     else if (!g_str_equal(section, "crs"))
         return false;
     else if (g_str_equal(key, "ha"))
-        replace(&datacenter->mode, value);
+        q_string_replace(&datacenter->mode, value);
     else if (g_str_equal(key, "ha-rebalance-on-start"))
         datacenter->rebalance_on_start = on;
     else if (g_str_equal(key, "ha-auto-rebalance"))
@@ -453,7 +444,7 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
     else if (g_str_equal(key, "ha-auto-rebalance-threshold"))
         datacenter->threshold = g_ascii_strtod(value, NULL);
     else if (g_str_equal(key, "ha-auto-rebalance-method"))
-        replace(&datacenter->method, value);
+        q_string_replace(&datacenter->method, value);
     else if (g_str_equal(key, "ha-auto-rebalance-hold-duration"))
         datacenter->hold_rounds = (int)g_ascii_strtoll(value, NULL, 10);
     else if (g_str_equal(key, "ha-auto-rebalance-margin"))

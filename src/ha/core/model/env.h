@@ -1,4 +1,5 @@
 #pragma once
+#include "base/cfs_generation.h"
 #include "base/json.h"
 #include "base/presence.h"
 #include "ha/core/model/copies.h"
@@ -19,10 +20,7 @@
  * then tells it.
  */
 
-typedef struct {
-    uint64_t epoch;
-    uint64_t sequence;
-} HaGeneration; /* of a lease (S18); {0, 0}: none */
+typedef CfsGeneration HaGeneration; /* of a lease (S18); {0, 0}: none */
 
 int ha_generation_compare(HaGeneration a, HaGeneration b);
 bool ha_generation_none(HaGeneration generation);

@@ -1,6 +1,7 @@
 #include "ha/core/model/status.h"
 #include "ha/core/model/ends.h"
 #include "base/sorted.h"
+#include "base/string_list.h"
 #include "ha/core/model/json_out.h"
 #include "ha/core/model/json_rows.h"
 #include "ha/core/model/status_groups.h"
@@ -140,9 +141,7 @@ service_copy(const HaService *service)
     copy->own_move = service->own_move != NULL ? own_move_copy(service->own_move) : NULL;
     copy->failed_nodes = NULL;
     if (service->failed_nodes != NULL) {
-        copy->failed_nodes = g_ptr_array_new_with_free_func(g_free);
-        for (guint i = 0; i < service->failed_nodes->len; i++)
-            g_ptr_array_add(copy->failed_nodes, g_strdup(service->failed_nodes->pdata[i]));
+        copy->failed_nodes = q_strings_copy(service->failed_nodes);
     }
     return copy;
 }

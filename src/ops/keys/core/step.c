@@ -1,4 +1,5 @@
 #include "ops/keys/core/step.h"
+#include "base/string_list.h"
 
 enum { ACTIONS_MAX = 8 };
 
@@ -174,28 +175,21 @@ rotation_step(RotationRun *run, const RotationState *state, const RotationFacts 
     return action;
 }
 
-static void
-set_text(char **member, const char *text)
-{
-    g_free(*member);
-    *member = g_strdup(text);
-}
-
 void
 rotation_apply(const RotationRun *run, RotationAction action, const RotationFacts *facts,
                RotationState *state)
 {
     g_assert(action.commits != ROTATION_NONE);
     if (action.kind == ROTATION_DO_CLAIM) {
-        set_text(&state->node, run->node);
-        set_text(&state->run, run->id);
+        q_string_replace(&state->node, run->node);
+        q_string_replace(&state->run, run->id);
         if (action.commits != ROTATION_SWITCH) {
             state->conf_version = facts->conf_version;
         }
     } else if (action.kind == ROTATION_DO_UNDO_SWITCH) {
-        set_text(&state->undone_key_id, state->key_id);
+        q_string_replace(&state->undone_key_id, state->key_id);
     } else if (action.kind == ROTATION_DO_END) {
-        set_text(&state->departed, "");
+        q_string_replace(&state->departed, "");
     }
     state->phase = action.commits;
     state->serial++;
