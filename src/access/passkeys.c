@@ -4,6 +4,7 @@
 #include "access/core/openid.h"
 #include "access/core/tfa.h"
 #include "access/keys.h"
+#include "base/json_fields.h"
 #include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -54,12 +55,7 @@ passkeys_rules_clear(PasskeyRules *rules)
 static JsonObject *
 entry_at(JsonObject *user, guint n)
 {
-    JsonArray *entries = user != NULL ? q_json_array(user, KIND) : NULL;
-    JsonNode *entry = entries != NULL && n < json_array_get_length(entries)
-                          ? json_array_get_element(entries, n)
-                          : NULL;
-
-    return entry != NULL && JSON_NODE_HOLDS_OBJECT(entry) ? json_node_get_object(entry) : NULL;
+    return user != NULL ? q_json_object_at(q_json_array(user, KIND), n) : NULL;
 }
 
 /* (transfer none) (nullable): the key of an entry that may be used, and is one of ours */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "access/core/trail.h"
 #include "api/call.h"
+#include "base/json_write.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -140,9 +141,7 @@ record_text(const ApiAudit *what)
     json_object_set_string_member(record, "method", api_verb_name(what->verb));
     put_shown(record, "path", path);
     json_object_set_string_member(record, "parameters", g_strchug(parameters));
-    if (what->is_login) {
-        json_object_set_int_member(record, "login", 1);
-    }
+    q_json_set_nonzero(record, "login", what->is_login);
     json_object_set_int_member(record, "ok", what->error == NULL);
     put_shown(record, "result",
               what->error != NULL  ? what->error->message

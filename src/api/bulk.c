@@ -3,6 +3,7 @@
 #include "api/call.h"
 #include "cfs/client/datacenter.h"
 #include "api/index.h"
+#include "base/json_write.h"
 #include "guest/config/file.h"
 #include "ops/ha/files.h"
 #include "task/list.h"
@@ -200,9 +201,7 @@ parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
         json_object_set_int_member(parameters, "forceStop", args->force_stop);
         break;
     case BULK_SUSPEND:
-        if (args->to_disk) {
-            json_object_set_int_member(parameters, "todisk", 1);
-        }
+        q_json_set_nonzero(parameters, "todisk", args->to_disk);
         q_json_set_optional(parameters, "statestorage", args->statestorage);
         break;
     case BULK_MIGRATE:
@@ -211,9 +210,7 @@ parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
             json_object_set_int_member(parameters, "online",
                                        !api_given(call, "online") || args->online);
         }
-        if (args->with_local_disks) {
-            json_object_set_int_member(parameters, "with-local-disks", 1);
-        }
+        q_json_set_nonzero(parameters, "with-local-disks", args->with_local_disks);
         break;
     case BULK_PROTECT: {
         if (args->replicate) {

@@ -5,6 +5,7 @@
 #include "api/param.h"
 #include "api/permission.h"
 #include "api/version.h"
+#include "base/json_write.h"
 
 /* ------------------------------------------------------------------ types */
 
@@ -102,9 +103,7 @@ schema_of_param(const ApiParam *param)
         json_object_set_array_member(schema, "x-properties",
                                      schema_of_properties(param->properties));
     }
-    if (param->refused) {
-        json_object_set_boolean_member(schema, "x-refused", true);
-    }
+    q_json_set_flag(schema, "x-refused", param->refused);
     if (param->since != 0) {
         json_object_set_int_member(schema, "x-cluster-version", param->since);
         q_json_set_optional(schema, "x-new-values", param->new_values);
@@ -242,9 +241,7 @@ operation(const ApiMethod *method)
     add_params(&parts);
     json_object_set_string_member(object, "summary", method->doc);
     json_object_set_string_member(object, "x-access", method->access);
-    if (method->since != 0) {
-        json_object_set_int_member(object, "x-cluster-version", method->since);
-    }
+    q_json_set_nonzero(object, "x-cluster-version", method->since);
     if (api_access_is_world(method->access)) {
         json_object_set_array_member(object, "security", json_array_new());
     }

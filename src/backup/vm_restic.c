@@ -4,6 +4,7 @@
 #include "backup/options.h"
 #include "backup/restic/compaction.h"
 #include "backup/vm_priv.h"
+#include "base/json_write.h"
 #include "notify/notify.h"
 #include "storage/plugins/plugin.h"
 #include "storage/restic/core/comparison.h"
@@ -24,15 +25,9 @@ describe_repository(Backup *backup)
 }
 
 static void
-copy_member(JsonObject *result, const char *name, JsonNode *value, gpointer request)
-{
-    json_object_set_member(request, name, json_node_copy(value));
-}
-
-static void
 pass_on(Backup *backup, JsonObject *result)
 {
-    json_object_foreach_member(result, copy_member, backup->target);
+    json_object_foreach_member(result, q_json_copy_member, backup->target);
 }
 
 static const char *

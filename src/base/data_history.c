@@ -1,5 +1,6 @@
 #include "base/data_history.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "base/shared_record.h"
 #include "base/string_list.h"
 
@@ -106,21 +107,15 @@ data_history_text(const DataHistory *history)
 
         json_object_set_int_member(row, "id", branch->id);
         put_position(row, "from", branch->parent);
-        if (branch->reserved) {
-            json_object_set_boolean_member(row, "reserved", TRUE);
-        }
+        q_json_set_flag(row, "reserved", branch->reserved);
         q_json_set_optional(row, "migration", branch->migration);
         json_array_add_object_element(rows, row);
     }
     json_object_set_array_member(object, "branches", rows);
     q_json_set_optional(object, "writer", history->writer);
     q_json_set_optional(object, "owner", history->owner);
-    if (history->shutdown) {
-        json_object_set_boolean_member(object, "shutdown", TRUE);
-    }
-    if (history->replaced) {
-        json_object_set_boolean_member(object, "replaced", TRUE);
-    }
+    q_json_set_flag(object, "shutdown", history->shutdown);
+    q_json_set_flag(object, "replaced", history->replaced);
     if (history->approved_node != NULL) {
         g_autofree char *considered =
             history->considered != NULL ? g_strjoinv(",", history->considered) : NULL;

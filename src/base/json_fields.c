@@ -364,3 +364,21 @@ q_json_objects(JsonObject *holder, const char *name)
     }
     return objects;
 }
+
+JsonObject *
+q_json_object_at(JsonArray *array, guint index)
+{
+    JsonNode *node = array != NULL && index < json_array_get_length(array)
+                         ? json_array_get_element(array, index)
+                         : NULL;
+
+    return node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+}
+
+JsonObject *
+q_json_parse_or_empty(const char *text)
+{
+    JsonObject *object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    return object != NULL ? object : json_object_new();
+}

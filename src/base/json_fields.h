@@ -81,3 +81,9 @@ GPtrArray *q_json_objects(JsonObject *holder, const char *name);
 
 /** q_json_strings_of: (transfer full): the elements of @array (nullable), as q_json_string_at() */
 GPtrArray *q_json_strings_of(JsonArray *array);
+
+/** q_json_object_at: borrowed; NULL if @array is, or the element is absent or not an object */
+JsonObject *q_json_object_at(JsonArray *array, guint index);
+
+/** q_json_parse_or_empty: (transfer full): an empty object if @text is NULL or not an object */
+JsonObject *q_json_parse_or_empty(const char *text);

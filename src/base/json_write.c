@@ -28,3 +28,25 @@ q_json_object_copy(JsonObject *object)
     }
     return copy;
 }
+
+void
+q_json_set_nonzero(JsonObject *object, const char *name, int64_t value)
+{
+    if (value != 0) {
+        json_object_set_int_member(object, name, value);
+    }
+}
+
+void
+q_json_set_flag(JsonObject *object, const char *name, bool value)
+{
+    if (value) {
+        json_object_set_boolean_member(object, name, TRUE);
+    }
+}
+
+void
+q_json_copy_member(JsonObject *, const char *name, JsonNode *value, gpointer into)
+{
+    json_object_set_member(into, name, json_node_copy(value));
+}

@@ -1,5 +1,6 @@
 #include "base/node_condition.h"
 #include <string.h>
+#include "base/json_fields.h"
 
 enum { TEXT_CHARS_MAX = 400, KEY_BYTES_MAX = 30 * 1024 };
 
@@ -93,8 +94,7 @@ node_conditions_parse(GPtrArray *conditions, const char *text)
     JsonArray *rows = q_json_rows(list);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *element = json_array_get_element(rows, i);
-        JsonObject *row = JSON_NODE_HOLDS_OBJECT(element) ? json_node_get_object(element) : NULL;
+        JsonObject *row = q_json_object_at(rows, i);
 
         for (int kind = 0; row != NULL && kind < NODE_CONDITION_KINDS; kind++) {
             if (strcmp(types[kind].name, q_json_string(row, "kind", "")) == 0) {

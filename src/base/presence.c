@@ -1,6 +1,7 @@
 #include "base/presence.h"
 #include <string.h>
 #include "base/json.h"
+#include "base/json_write.h"
 
 typedef struct {
     char *id;
@@ -140,9 +141,7 @@ boot_json(const Boot *boot, bool with_time)
 {
     JsonObject *row = q_json_with_string("boot", boot->id);
 
-    if (boot->is_member) {
-        json_object_set_int_member(row, "member", 1);
-    }
+    q_json_set_nonzero(row, "member", (bool)boot->is_member);
     if (with_time) {
         json_object_set_int_member(row, "seen", boot->end.seen_s);
     }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <sys/random.h>
 #include "base/json.h"
+#include "base/json_fields.h"
 
 #define SECRET_MIN 32 /* characters */
 
@@ -94,8 +95,7 @@ live_tokens(JsonObject *file, const char *spent, int64_t now_s, bool *found)
     JsonArray *old = q_json_array(file, "tokens"), *live = json_array_new();
 
     for (guint i = 0; old != NULL && i < json_array_get_length(old); i++) {
-        JsonNode *node = json_array_get_element(old, i);
-        JsonObject *token = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+        JsonObject *token = q_json_object_at(old, i);
         if (token == NULL || q_json_int(token, "expires", 0) <= now_s)
             continue;
         if (spent != NULL && same_hash(q_json_string(token, "hash", ""), spent))

@@ -1,4 +1,5 @@
 #include "cluster/link_report.h"
+#include "base/json_write.h"
 
 char *
 link_report_text(const char *node, const GArray *peers, int flapping, int64_t now_s)
@@ -12,9 +13,7 @@ link_report_text(const char *node, const GArray *peers, int flapping, int64_t no
         if (peer->links != 0 && !peer->is_connecting) { /* else its links are unknown */
             json_object_set_int_member(up, id, link_peer_connected(peer));
         }
-        if (peer->is_passive) {
-            json_object_set_boolean_member(state, "passive", TRUE);
-        }
+        q_json_set_flag(state, "passive", peer->is_passive);
     }
     json_object_set_string_member(state, "node", node);
     json_object_set_object_member(state, "up", up);

@@ -254,9 +254,7 @@ on_looked(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     log_expiry(keeper, ok);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "name", keeper->name);
-    if (keeper->process != NULL) {
-        json_object_set_string_member(arguments, "process", keeper->process);
-    }
+    q_json_set_optional(arguments, "process", keeper->process);
     json_object_set_int_member(arguments, "hold_ms", keeper->hold_ms);
     json_object_set_int_member(arguments, "lapse_ms", keeper->lapse_ms);
     cfs_client_send(client, "lease.take", arguments, on_taken, keeper);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "access/core/tfa.h"
 #include "access/realms.h"
+#include "base/json_fields.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
 #include "cfs/client/datacenter.h"
@@ -34,8 +35,7 @@ sort_factors(JsonObject *user, bool has_webauthn_domain, GString *unusable)
         JsonArray *entries = q_json_array(user, kinds[k]);
 
         for (guint i = 0; entries != NULL && i < json_array_get_length(entries); i++) {
-            JsonNode *node = json_array_get_element(entries, i);
-            JsonObject *entry = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+            JsonObject *entry = q_json_object_at(entries, i);
 
             if (entry == NULL || !q_json_bool(entry, "enable", true)) {
                 continue;

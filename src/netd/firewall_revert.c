@@ -90,9 +90,7 @@ write_timer(CfsTxn *txn, const char *path, int seconds, const char *node)
     json_object_set_string_member(object, "path", path);
     json_object_set_int_member(object, "seconds", seconds);
     json_object_set_int_member(object, "deadline_ms", q_clock_wall_ms() + (int64_t)seconds * 1000);
-    if (node != NULL) {
-        json_object_set_string_member(object, "node", node);
-    }
+    q_json_set_optional(object, "node", node);
     g_autofree char *text = q_json_object_text(object, Q_JSON_COMPACT);
     cfs_txn_write(txn, timer, text);
 }

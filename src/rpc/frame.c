@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/json_fields.h"
 #include "base/text_lines.h"
 
 /* Content shorter than this stays in the text while the whole message fits. */
@@ -258,8 +259,7 @@ must_travel_whole(JsonObject *message, size_t length)
         return false;
     }
     for (guint i = 0; i < json_array_get_length(changes); i++) {
-        JsonNode *node = json_array_get_element(changes, i);
-        JsonObject *change = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+        JsonObject *change = q_json_object_at(changes, i);
         size_t size =
             change != NULL
                 ? strlen(q_json_string(change, "text", q_json_string(change, "base64", "")))

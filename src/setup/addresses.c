@@ -1,14 +1,15 @@
 #include "setup/addresses.h"
 #include <string.h>
+#include "base/json_fields.h"
 
 static GArray *
 list_addresses(JsonObject *state)
 {
     GArray *addresses = g_array_new(FALSE, FALSE, sizeof(SetupAddress));
-    g_autoptr(GPtrArray) devices = network_state_rows(state, "devices");
+    g_autoptr(GPtrArray) devices = q_json_objects(state, "devices");
 
     for (guint i = 0; i < devices->len; i++) {
-        g_autoptr(GPtrArray) rows = network_state_rows(devices->pdata[i], "addr_info");
+        g_autoptr(GPtrArray) rows = q_json_objects(devices->pdata[i], "addr_info");
 
         for (guint k = 0; k < rows->len; k++) {
             JsonObject *row = rows->pdata[k];
@@ -47,7 +48,7 @@ setup_address_find(JsonObject *state, const char *text)
 static bool
 has_default_route(JsonObject *state, const char *device)
 {
-    g_autoptr(GPtrArray) routes = network_state_rows(state, "routes");
+    g_autoptr(GPtrArray) routes = q_json_objects(state, "routes");
 
     for (guint i = 0; i < routes->len; i++) {
         if (strcmp(q_json_string(routes->pdata[i], "dst", ""), "default") == 0

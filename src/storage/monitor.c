@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <syslog.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "cfs/client/text.h"
 #include "rpc/frame.h"
 #include "storage/core/health.h"
@@ -129,12 +130,8 @@ state_json(const Watched *watched)
     json_object_set_int_member(state, "total", watched->total_bytes);
     json_object_set_int_member(state, "used", watched->used_bytes);
     json_object_set_int_member(state, "avail", watched->avail_bytes);
-    if (watched->is_read_only) {
-        json_object_set_boolean_member(state, "read-only", true);
-    }
-    if (watched->why != NULL) {
-        json_object_set_string_member(state, "error", watched->why);
-    }
+    q_json_set_flag(state, "read-only", watched->is_read_only);
+    q_json_set_optional(state, "error", watched->why);
     add_medium(state, watched);
     return state;
 }

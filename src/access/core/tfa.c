@@ -2,6 +2,7 @@
 #include <liboath/oath.h>
 #include <string.h>
 #include "access/core/ticket.h"
+#include "base/json_fields.h"
 
 enum { STEPS_AROUND = 1 };
 
@@ -46,13 +47,7 @@ tfa_user(JsonObject *cfg, const char *user, bool make)
 static JsonObject *
 entry_at(JsonObject *user, const char *kind, guint n)
 {
-    JsonArray *entries = q_json_array(user, kind);
-
-    if (entries == NULL || n >= json_array_get_length(entries)) {
-        return NULL;
-    }
-    JsonNode *entry = json_array_get_element(entries, n);
-    return JSON_NODE_HOLDS_OBJECT(entry) ? json_node_get_object(entry) : NULL;
+    return q_json_object_at(q_json_array(user, kind), n);
 }
 
 static JsonObject *

@@ -11,6 +11,7 @@
 #include "api/storage/site.h"
 #include "backup/config_job.h"
 #include "backup/options.h"
+#include "base/json_write.h"
 #include "base/section_repeat.h"
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
@@ -130,9 +131,7 @@ job_json(const ApiSection *s)
     json_object_set_int_member(row, "enabled", q_section_get_bool(job, "enabled", true));
     json_object_set_string_member(row, "id", q_section_id(job));
     json_object_set_string_member(row, "type", BACKUP_JOB_TYPE);
-    if (next_s != 0) {
-        json_object_set_int_member(row, "next-run", next_s);
-    }
+    q_json_set_nonzero(row, "next-run", next_s);
     if (state != NULL && state->run_s != 0) {
         json_object_set_int_member(row, "last-run", state->run_s);
         json_object_set_int_member(row, "pending", state->pending->len);

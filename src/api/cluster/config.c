@@ -259,8 +259,7 @@ join_info_nodes(CfsClient *cfs, const CorosyncConf *conf)
         g_autofree char *addr = node->addr[0] != NULL && !host_address_is_numeric(node->addr[0])
                                     ? host_address_of(node->addr[0], NULL)
                                     : g_strdup(node->addr[0]);
-        if (addr != NULL)
-            json_object_set_string_member(row, "pve_addr", addr);
+        q_json_set_optional(row, "pve_addr", addr);
         if (print != NULL) /* none yet: it is about to join */
             json_object_set_string_member(row, "pve_fp", print);
         json_array_add_object_element(rows, row);

@@ -85,10 +85,8 @@ node_run(ApiCall *call, const void *data, GError **error)
     if (samples == NULL) {
         return NULL;
     }
-    JsonArray *texts = json_array_new();
-    for (guint i = 0; i < samples->len; i++) {
-        json_array_add_string_element(texts, samples->pdata[i]);
-    }
+    JsonArray *texts = q_json_strings(samples);
+
     return q_json_node_array(texts);
 }
 

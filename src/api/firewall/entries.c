@@ -1,6 +1,7 @@
 /* The entries of an IP set. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "base/json_write.h"
 
 /* @file: (nullable) */
 static const FwSection *
@@ -69,9 +70,7 @@ entry_row(const FirewallFile *file, const FwItem *entry, const char *digest)
     JsonObject *row = firewall_row(file, entry, digest);
 
     json_object_set_string_member(row, "cidr", entry->name);
-    if (entry->negated) {
-        json_object_set_int_member(row, "nomatch", 1);
-    }
+    q_json_set_nonzero(row, "nomatch", entry->negated);
     return row;
 }
 

@@ -171,9 +171,7 @@ firewall_row(const FirewallFile *file, const FwItem *item, const char *digest)
     const FwLineError *error = fw_errors_find(file->errors, item->line);
 
     json_object_set_string_member(row, "digest", digest);
-    if (item->comment != NULL) {
-        json_object_set_string_member(row, "comment", item->comment);
-    }
+    q_json_set_optional(row, "comment", item->comment);
     if (error != NULL) {
         JsonObject *errors = json_object_new();
         json_object_set_string_member(errors, error->field, error->reason);

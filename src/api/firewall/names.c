@@ -1,6 +1,7 @@
 /* Aliases, IP sets and security groups: the names that rules refer to. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "base/sorted.h"
 #include "firewall/core/macros.h"
 #include "firewall/core/references.h"
@@ -125,9 +126,7 @@ alias_row(const FirewallFile *file, const FwItem *alias, const char *digest)
 
     json_object_set_string_member(row, "name", alias->name);
     json_object_set_string_member(row, "cidr", alias->value);
-    if (alias->prefix.address.family != 0) {
-        json_object_set_int_member(row, "ipversion", alias->prefix.address.family);
-    }
+    q_json_set_nonzero(row, "ipversion", alias->prefix.address.family);
     return row;
 }
 
@@ -368,9 +367,7 @@ add_reference(JsonArray *rows, const char *wanted, FwName name, const char *comm
     json_object_set_string_member(row, "name", name.name);
     json_object_set_string_member(row, "ref", reference);
     json_object_set_string_member(row, "scope", fw_level_name(name.level));
-    if (comment != NULL) {
-        json_object_set_string_member(row, "comment", comment);
-    }
+    q_json_set_optional(row, "comment", comment);
     json_array_add_object_element(rows, row);
 }
 

@@ -1,6 +1,7 @@
 /* The rules of the cluster, a security group, a node, a VM or a vnet. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "base/property_string.h"
 #include "firewall/core/names.h"
 #include "firewall/core/resolve.h"
@@ -61,9 +62,7 @@ add_resolved(JsonObject *row, const FwResolvedRule *rule, const FwItem *item)
     for (size_t i = 1; i < rule->service_count; i++) {
         family = rule->services[i].family == family ? family : 0;
     }
-    if (family != 0) {
-        json_object_set_int_member(row, "ipversion", family);
-    }
+    q_json_set_nonzero(row, "ipversion", family);
 }
 
 static JsonObject *

@@ -126,9 +126,7 @@ set_decision(ApiCall *call, JsonObject *object, const FwDecision *decision)
 {
     json_object_set_string_member(object, "action", fw_verdict_name(decision->verdict));
     json_object_set_string_member(object, "reason", decision->origin);
-    if (decision->via != NULL) {
-        json_object_set_string_member(object, "via", decision->via);
-    }
+    q_json_set_optional(object, "via", decision->via);
     if (decision->text != NULL && may_read(call, decision->origin)) {
         json_object_set_string_member(object, "rule", decision->text);
     }

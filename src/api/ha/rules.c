@@ -4,6 +4,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/hidden_vms.h"
 #include "api/preflight/preflight.h"
+#include "base/json_write.h"
 #include "cfs/client/cluster_version.h"
 #include "ha/core/rules/rules.h"
 
@@ -216,9 +217,7 @@ rule_json(const ApiSection *s)
         return NULL;
     }
     JsonObject *row = api_section_json(s);
-    if (s->place != 0) {
-        json_object_set_int_member(row, "order", s->place);
-    }
+    q_json_set_nonzero(row, "order", s->place);
     return row;
 }
 

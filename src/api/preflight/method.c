@@ -3,6 +3,7 @@
 #include "api/ha/insight.h"
 #include "api/preflight/preflight.h"
 #include "backup/jobs.h"
+#include "base/json_write.h"
 #include "ops/ha/files.h"
 #include "replication/core/job.h"
 #include "storage/storage.h"
@@ -196,12 +197,8 @@ ask_node(ApiCall *call, const Action *action, const PreflightArgs *args, const c
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, NULL);
     g_autoptr(JsonObject) parameters = q_json_with_string("action", action->name);
     json_object_set_string_member(parameters, "id", node);
-    if (args->all_vms) {
-        json_object_set_boolean_member(parameters, "all-vms", true);
-    }
-    if (args->allow_shutdown) {
-        json_object_set_boolean_member(parameters, "allow-shutdown", true);
-    }
+    q_json_set_flag(parameters, "all-vms", args->all_vms);
+    q_json_set_flag(parameters, "allow-shutdown", args->allow_shutdown);
     return nodes != NULL && g_hash_table_contains(online, node)
                ? api_on_node(call, node, API_GET, "/cluster/preflight", parameters, NULL)
                : NULL;

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
+#include "base/json_write.h"
 #include "guest/device/agent.h"
 #include "guest/qemu/qmp.h"
 
@@ -402,9 +403,7 @@ read_run(ApiCall *call, const void *data, GError **error)
                                 : g_base64_encode(content->data, content->len);
     json_object_set_string_member(answer, "content", text);
     json_object_set_int_member(answer, "bytes-read", content->len);
-    if (truncated) {
-        json_object_set_int_member(answer, "truncated", 1);
-    }
+    q_json_set_nonzero(answer, "truncated", (bool)truncated);
     return q_json_node_object(answer);
 }
 

@@ -3,6 +3,7 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
+#include "base/json_write.h"
 #include "base/sorted.h"
 #include "guest/core/line_faults.h"
 #include "guest/device/hook_script.h"
@@ -143,9 +144,7 @@ pending_run(ApiCall *call, const void *data, GError **error)
         if (row->pending != NULL) {
             json_object_set_member(object, "pending", qemu_value_json(row->key, row->pending));
         }
-        if (row->removal != 0) {
-            json_object_set_int_member(object, "delete", row->removal);
-        }
+        q_json_set_nonzero(object, "delete", row->removal);
         json_array_add_object_element(answer, object);
     }
     return q_json_node_array(answer);

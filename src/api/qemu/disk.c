@@ -2,6 +2,7 @@
 #include "api/bandwidth.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
+#include "base/json_write.h"
 #include "guest/core/volumes.h"
 #include "guest/disk/disk_change.h"
 #include "guest/fault/disk_ids.h"
@@ -348,9 +349,7 @@ unlink_run(ApiCall *call, const void *data, GError **error)
         }
     }
     json_object_set_string_member(parameters, "delete", list);
-    if (args->force) {
-        json_object_set_int_member(parameters, "force", 1);
-    }
+    q_json_set_nonzero(parameters, "force", (bool)args->force);
     return api_on_node(call, call->node, API_PUT, path, parameters, error);
 }
 

@@ -505,9 +505,7 @@ add_ha(ApiCall *call, CfsClient *cfs, uint32_t vmid, JsonObject *object, GError 
     /* Clients ask whether it is a service, which it stays while HA is disarmed. */
     json_object_set_int_member(answer, "managed",
                                ha.state != NULL && strcmp(ha.state, "ignored") != 0);
-    if (ha.state != NULL) {
-        json_object_set_string_member(answer, "state", ha.state);
-    }
+    q_json_set_optional(answer, "state", ha.state);
     json_object_set_object_member(object, "ha", answer);
     return true;
 }
@@ -601,9 +599,7 @@ qm_status_run(ApiCall *call, const void *data, GError **error)
     json_object_set_string_member(answer, "status",
                                   q_json_string(json_node_get_object(all), "qmpstatus", "unknown"));
     const char *suspension = q_json_string(json_node_get_object(all), "suspension", NULL);
-    if (suspension != NULL) {
-        json_object_set_string_member(answer, "suspension", suspension);
-    }
+    q_json_set_optional(answer, "suspension", suspension);
     return q_json_node_object(answer);
 }
 

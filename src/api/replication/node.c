@@ -2,6 +2,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/replication/methods.h"
+#include "base/json_write.h"
 #include "guest/config/file.h"
 #include "guest/power/lifecycle.h"
 #include "replication/core/plan.h"
@@ -53,9 +54,7 @@ put_settings(JsonObject *row, const ReplicationJob *job)
     if (job->rate_mb_s > 0) {
         json_object_set_double_member(row, "rate", job->rate_mb_s);
     }
-    if (job->disabled) {
-        json_object_set_int_member(row, "disable", 1);
-    }
+    q_json_set_nonzero(row, "disable", job->disabled);
 }
 
 /* What a loss of this node now would cost, beside the seconds. */

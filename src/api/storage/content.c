@@ -9,6 +9,7 @@
 #include "api/storage/storage_priv.h"
 #include "backup/ages.h"
 #include "backup/origin.h"
+#include "base/json_write.h"
 #include "guest/effects.h"
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
@@ -88,9 +89,7 @@ add_state(JsonObject *row, StorageSet *set, const char *id)
     json_object_set_int_member(row, "total", status.total_bytes);
     json_object_set_int_member(row, "used", status.used_bytes);
     json_object_set_int_member(row, "avail", status.avail_bytes);
-    if (status.is_read_only) {
-        json_object_set_int_member(row, "read-only", 1);
-    }
+    q_json_set_nonzero(row, "read-only", (bool)status.is_read_only);
     q_json_set_optional(row, "why", status.why);
     if (storage != NULL && storage_known_verdict(storage) > MEDIUM_NEW) {
         json_object_set_string_member(row, "medium",
@@ -361,14 +360,10 @@ volume_json(const StorageVolume *volume)
     json_object_set_int_member(row, "size", volume->size_bytes);
     json_object_set_int_member(row, "used", volume->used_bytes);
     json_object_set_int_member(row, "ctime", volume->ctime_s);
-    if (volume->vmid != 0) {
-        json_object_set_int_member(row, "vmid", volume->vmid);
-    }
+    q_json_set_nonzero(row, "vmid", volume->vmid);
     q_json_set_optional(row, "parent", volume->parent);
     q_json_set_optional(row, "notes", volume->notes);
-    if (volume->is_protected) {
-        json_object_set_int_member(row, "protected", 1);
-    }
+    q_json_set_nonzero(row, "protected", volume->is_protected);
     api_storage_describe_restic(volume, row);
     return row;
 }

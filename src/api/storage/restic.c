@@ -2,6 +2,7 @@
 #include <string.h>
 #include "api/files.h"
 #include "backup/restic/compaction.h"
+#include "base/json_write.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 
@@ -120,9 +121,7 @@ api_storage_describe_restic(const StorageVolume *volume, JsonObject *row)
     }
     json_object_set_string_member(row, "subtype", "qemu");
     json_object_set_string_member(row, "encrypted", "1");
-    if (backup->is_suspect) {
-        json_object_set_int_member(row, "suspect", 1);
-    }
+    q_json_set_nonzero(row, "suspect", backup->is_suspect);
     if (backup->verification.failed || backup->verification.time_s != 0) {
         JsonObject *verification =
             q_json_with_string("state", backup->verification.failed ? "failed" : "ok");

@@ -1,4 +1,5 @@
 #include "cfs/client/client.h"
+#include "base/json_write.h"
 #include "cfs/client/client_priv.h"
 #include "cfs/client/generation_json.h"
 #include <string.h>
@@ -155,9 +156,7 @@ read_records(CfsClient *client, uint32_t vmid, GError **error)
 {
     JsonObject *arguments = json_object_new();
 
-    if (vmid != 0) {
-        json_object_set_int_member(arguments, "vmid", vmid);
-    }
+    q_json_set_nonzero(arguments, "vmid", vmid);
     return cfs_client_call(client, "records", arguments, CFS_TIMEOUT_MS, error);
 }
 

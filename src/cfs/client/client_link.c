@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 #include "base/error_json.h"
+#include "base/json_write.h"
 #include "cfs/client/author.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -101,9 +102,7 @@ cfs_link_request(CfsClient *client, const char *op, JsonObject *arguments, CfsRe
     if (strcmp(op, "update") == 0) {
         cfs_author_add(message);
     }
-    if (client->relay) {
-        json_object_set_boolean_member(message, "relay", true);
-    }
+    q_json_set_flag(message, "relay", client->relay);
     if (!send_message(client, message, error)) {
         return 0;
     }

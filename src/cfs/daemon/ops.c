@@ -329,10 +329,8 @@ set_grace(JsonObject *ok, const Replica *replica)
     }
     g_autofree char *id = g_strdup_printf("%016" G_GINT64_MODIFIER "x", grace.id);
     JsonObject *wait = q_json_with_string("id", id);
-    JsonArray *names = json_array_new();
-    for (guint i = 0; i < nodes->len; i++) {
-        json_array_add_string_element(names, nodes->pdata[i]);
-    }
+    JsonArray *names = q_json_strings(nodes);
+
     json_object_set_array_member(wait, "nodes", names);
     json_object_set_int_member(wait, "left_ms", grace.left_ms);
     json_object_set_object_member(ok, "grace_wait", wait);

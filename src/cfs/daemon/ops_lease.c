@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/json_write.h"
 #include "cfs/daemon/ops_priv.h"
 #include "cfs/daemon/update_json.h"
 
@@ -42,9 +43,7 @@ on_lease(const CfsOutcome *outcome, gpointer data)
     if (!generation_is_none(result->generation)) {
         cfs_set_generation(ok, "generation", result->generation);
     }
-    if (result->sent_ms != 0) {
-        json_object_set_int_member(ok, "heard_ms", result->sent_ms);
-    }
+    q_json_set_nonzero(ok, "heard_ms", result->sent_ms);
     cfs_request_ok(request, ok);
 }
 

@@ -1,5 +1,6 @@
 #include "cfs/host/virtual.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -306,9 +307,7 @@ cfs_virtual_members_json(CfsVirtual *virtual)
         json_object_set_int_member(row, "online",
                                    self || cfs_status_online(virtual->status, node->id));
         int64_t left_s = cfs_status_left_s(virtual->status, node->id);
-        if (left_s != 0) {
-            json_object_set_int_member(row, "left_at", left_s);
-        }
+        q_json_set_nonzero(row, "left_at", left_s);
         if (cfs_status_is_restarting(virtual->status, node->id)) {
             json_object_set_int_member(row, "restarting", 1);
         }

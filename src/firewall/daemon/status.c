@@ -1,6 +1,7 @@
 #include "firewall/daemon/status.h"
 #include <string.h>
 #include <syslog.h>
+#include "base/json_write.h"
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
 #include "firewall/core/inputs.h"
@@ -229,9 +230,7 @@ fw_status_row(const FwStatus *status, const FwNodeState *state)
     json_object_set_int_member(row, "files", (int64_t)state->files);
     json_object_set_int_member(row, "applied_at", state->applied_at_s);
     json_object_set_array_member(row, "errors", errors_json(status, state));
-    if (state->revert_at_s != 0) {
-        json_object_set_int_member(row, "revert_at", state->revert_at_s);
-    }
+    q_json_set_nonzero(row, "revert_at", state->revert_at_s);
     return row;
 }
 

@@ -84,9 +84,7 @@ passing_object(Passing *passing, JsonObject *object, GError **error)
     g_autofree char *text = q_file_read(file, SECRET_MAX_BYTES, &length, error);
     g_autofree char *copy =
         text != NULL ? confinement_write(passing->vmid, name, text, length, error) : NULL;
-    if (copy != NULL) {
-        json_object_set_string_member(object, "file", copy);
-    }
+    q_json_set_optional(object, "file", copy);
     return copy != NULL;
 }
 

@@ -85,9 +85,7 @@ pass_file(Passing *passing, JsonObject *node, Mode mode, GError **error)
         seals > 0 && (seals & F_SEAL_GROW)
             ? passing->add_memory(passing, fd, error)
             : passing_fd(passing, q_json_string(node, "node-name", ""), path, fd, error);
-    if (fdset != NULL) {
-        json_object_set_string_member(node, "filename", fdset);
-    }
+    q_json_set_optional(node, "filename", fdset);
     return fdset != NULL;
 }
 
@@ -277,9 +275,7 @@ copy_ceph_conf(uint32_t vmid, JsonObject *node, GError **error)
     g_autofree char *copy = add_keyring(vmid, name, keyrings, conf, error)
                                 ? confinement_write(vmid, file, conf->str, conf->len, error)
                                 : NULL;
-    if (copy != NULL) {
-        json_object_set_string_member(node, "conf", copy);
-    }
+    q_json_set_optional(node, "conf", copy);
     return copy != NULL;
 }
 

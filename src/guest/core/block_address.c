@@ -1,6 +1,7 @@
 #include "guest/core/block_address.h"
 #include <string.h>
 #include "base/image_address.h"
+#include "base/json_write.h"
 
 #define ISCSI_PORT "3260"
 
@@ -74,12 +75,6 @@ rbd_address(JsonObject *node, const char *rest)
     return true;
 }
 
-static void
-copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
-{
-    json_object_set_member(to, name, json_node_copy(value));
-}
-
 bool
 guest_block_address(JsonObject *node, const char *path, GError **error)
 {
@@ -98,7 +93,7 @@ guest_block_address(JsonObject *node, const char *path, GError **error)
     }
     g_autoptr(JsonObject) given = q_image_address_node(path);
     if (given != NULL) {
-        json_object_foreach_member(given, copy_member, node);
+        json_object_foreach_member(given, q_json_copy_member, node);
         return true;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {

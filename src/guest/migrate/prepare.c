@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/json_write.h"
 #include "guest/device/cpu.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
@@ -91,18 +92,12 @@ ask(Source *source, bool begin, GError **error)
         json_object_set_string_member(parameters, "generation", generation);
         q_json_set_optional(parameters, "cpu", source->hardware.cpu);
         q_json_set_optional(parameters, "volumes", job->volumes);
-        if (source->paused) {
-            json_object_set_boolean_member(parameters, "paused", TRUE);
-        }
-        if (source->hardware.is_padded) {
-            json_object_set_boolean_member(parameters, "padded", TRUE);
-        }
+        q_json_set_flag(parameters, "paused", source->paused);
+        q_json_set_flag(parameters, "padded", source->hardware.is_padded);
         if (source->bitmaps != NULL) {
             json_object_set_boolean_member(parameters, "bitmaps", TRUE);
         }
-        if (job->postcopy) {
-            json_object_set_boolean_member(parameters, "postcopy", TRUE);
-        }
+        q_json_set_flag(parameters, "postcopy", job->postcopy);
         if (source->channels > 0) {
             json_object_set_int_member(parameters, "channels", source->channels);
         } else if (source->insecure) {

@@ -7,6 +7,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "base/property_string.h"
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
@@ -190,12 +191,6 @@ prepare_object(Request *request, JsonObject *arguments, GError **error)
     return passing_object(&request->passing, arguments, error);
 }
 
-static void
-copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
-{
-    json_object_set_member(to, name, json_node_copy(value));
-}
-
 static bool
 prepare_netdev(Request *request, JsonObject *arguments, GError **error)
 {
@@ -213,7 +208,7 @@ prepare_netdev(Request *request, JsonObject *arguments, GError **error)
     for (size_t i = 0; i < G_N_ELEMENTS(replaced); i++) {
         json_object_remove_member(arguments, replaced[i]);
     }
-    json_object_foreach_member(fds, copy_member, arguments);
+    json_object_foreach_member(fds, q_json_copy_member, arguments);
     return true;
 }
 

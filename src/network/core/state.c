@@ -1,19 +1,6 @@
 #include "network/core/state.h"
 #include <string.h>
-
-GPtrArray *
-network_state_rows(JsonObject *object, const char *key)
-{
-    JsonArray *array = object != NULL ? q_json_array(object, key) : NULL;
-    GPtrArray *rows = g_ptr_array_new();
-
-    for (guint i = 0; array != NULL && i < json_array_get_length(array); i++) {
-        if (JSON_NODE_HOLDS_OBJECT(json_array_get_element(array, i))) {
-            g_ptr_array_add(rows, json_array_get_object_element(array, i));
-        }
-    }
-    return rows;
-}
+#include "base/json_fields.h"
 
 static bool
 lists(JsonObject *object, const char *key, const char *word)
@@ -37,7 +24,7 @@ equals(JsonObject *object, const char *key, const char *value)
 JsonObject *
 network_state_device(JsonObject *state, const char *name)
 {
-    g_autoptr(GPtrArray) devices = network_state_rows(state, "devices");
+    g_autoptr(GPtrArray) devices = q_json_objects(state, "devices");
     g_autofree char *base = g_strndup(name, strcspn(name, ":"));
 
     for (guint i = 0; i < devices->len; i++) {
@@ -53,7 +40,7 @@ bool
 network_state_is_up(JsonObject *state, const char *name)
 {
     JsonObject *device = network_state_device(state, name);
-    g_autoptr(GPtrArray) addresses = network_state_rows(device, "addr_info");
+    g_autoptr(GPtrArray) addresses = q_json_objects(device, "addr_info");
     bool exists = strchr(name, ':') == NULL;
 
     for (guint i = 0; i < addresses->len; i++) {
@@ -65,7 +52,7 @@ network_state_is_up(JsonObject *state, const char *name)
 bool
 network_state_has_address(JsonObject *device, const QIp *address)
 {
-    g_autoptr(GPtrArray) rows = network_state_rows(device, "addr_info");
+    g_autoptr(GPtrArray) rows = q_json_objects(device, "addr_info");
 
     for (guint i = 0; i < rows->len; i++) {
         const char *text = q_json_string(rows->pdata[i], "local", "");
@@ -84,7 +71,7 @@ network_state_has_address(JsonObject *device, const QIp *address)
 static GPtrArray *
 addresses_of(JsonObject *state, const char *name)
 {
-    g_autoptr(GPtrArray) rows = network_state_rows(network_state_device(state, name), "addr_info");
+    g_autoptr(GPtrArray) rows = q_json_objects(network_state_device(state, name), "addr_info");
     GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < rows->len; i++) {
@@ -105,7 +92,7 @@ addresses_of(JsonObject *state, const char *name)
 static GPtrArray *
 routes_of(JsonObject *state, const char *name)
 {
-    g_autoptr(GPtrArray) rows = network_state_rows(state, "routes");
+    g_autoptr(GPtrArray) rows = q_json_objects(state, "routes");
     GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < rows->len; i++) {
@@ -155,7 +142,7 @@ put_mtu(GString *out, const char *name, JsonObject *was, JsonObject *is)
 static const char *
 ipv6_mode(JsonObject *state, JsonObject *device)
 {
-    g_autoptr(GPtrArray) links = network_state_rows(state, "links");
+    g_autoptr(GPtrArray) links = q_json_objects(state, "links");
 
     for (guint i = 0; i < links->len; i++) {
         if (equals(links->pdata[i], "ifname", q_json_string(device, "ifname", ""))) {

@@ -5,9 +5,6 @@
 /* A node's running network, as an object of arrays that `ip -json` prints: "devices" from
  * `ip address`, "links" from `ip -details link`, and "routes" from `ip route`. */
 
-/** network_state_rows: (transfer container): the objects in the array @key of @object (nullable) */
-GPtrArray *network_state_rows(JsonObject *object, const char *key);
-
 /** network_state_device: (nullable): by name, alternative name, or an alias such as "eth0:1" */
 JsonObject *network_state_device(JsonObject *state, const char *name);
 

@@ -1,5 +1,6 @@
 #include "notify/core/ledger.h"
 #include <string.h>
+#include "base/json_fields.h"
 #include "base/json_write.h"
 #include "base/shorten.h"
 #include "notify/core/batch.h"
@@ -93,14 +94,6 @@ notify_entry_delivery(const NotifyEntry *entry, const char *target)
 
 /* ------------------------------------------------------------------ reading */
 
-static JsonObject *
-object_at(JsonArray *array, guint i)
-{
-    JsonNode *node = json_array_get_element(array, i);
-
-    return JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
-}
-
 static NotifyDelivery *
 delivery_from_json(JsonObject *object)
 {
@@ -135,8 +128,8 @@ read_entry(NotifyLedger *ledger, JsonObject *object)
     entry->queued_ms = q_json_int(object, "queued-ms", 0);
     entry->size_bytes = CLAMP(q_json_int(object, "size", 0), 0, NOTIFY_MESSAGE_MAX_BYTES);
     for (guint i = 0; targets != NULL && i < json_array_get_length(targets); i++) {
-        if (object_at(targets, i) != NULL) {
-            g_ptr_array_add(entry->deliveries, delivery_from_json(object_at(targets, i)));
+        if (q_json_object_at(targets, i) != NULL) {
+            g_ptr_array_add(entry->deliveries, delivery_from_json(q_json_object_at(targets, i)));
         }
     }
     if (entry->file == NULL) {
@@ -166,7 +159,7 @@ notify_ledger_parse(const char *text)
     ledger->fenced = copy_member(object, "fenced");
     ledger->dropped = object != NULL ? q_json_int(object, "dropped", 0) : 0;
     for (guint i = 0; events != NULL && i < json_array_get_length(events); i++) {
-        read_entry(ledger, object_at(events, i));
+        read_entry(ledger, q_json_object_at(events, i));
     }
     return ledger;
 }
@@ -383,12 +376,8 @@ deliveries_json(const NotifyEntry *entry, bool for_file)
         json_object_set_string_member(row, "name", delivery->target);
         json_object_set_string_member(row, "state", state_names[delivery->state]);
         json_object_set_int_member(row, "attempts", delivery->attempts);
-        if (delivery->time_s != 0) {
-            json_object_set_int_member(row, "time", delivery->time_s);
-        }
-        if (delivery->error != NULL) {
-            json_object_set_string_member(row, "error", delivery->error);
-        }
+        q_json_set_nonzero(row, "time", delivery->time_s);
+        q_json_set_optional(row, "error", delivery->error);
         if (for_file && delivery->state == NOTIFY_PENDING) {
             json_object_set_int_member(row, "due-ms", delivery->due_ms);
             json_object_set_string_member(row, "message-id", delivery->message_id);

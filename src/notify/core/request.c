@@ -154,10 +154,8 @@ build_mail(Build *build, GError **error)
     g_autofree char *body = notify_mail_text(
         build->event, option(build, "author", author != NULL ? author : DEFAULT_AUTHOR),
         from != NULL ? from : "root", (const char *const *)to->pdata, build->context->zone);
-    JsonArray *recipients = json_array_new();
-    for (guint i = 0; i < to->len; i++) {
-        json_array_add_string_element(recipients, to->pdata[i]);
-    }
+    JsonArray *recipients = q_json_strings(to);
+
     json_object_set_array_member(build->request, "to", recipients);
     json_object_set_string_member(build->request, "body", body);
     return true;

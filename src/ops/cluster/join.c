@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/json_fields.h"
+#include "base/json_write.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
@@ -223,8 +225,7 @@ check_releases(Join *join, GError **error)
         answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *element = json_array_get_element(rows, i);
-        JsonObject *row = JSON_NODE_HOLDS_OBJECT(element) ? json_node_get_object(element) : NULL;
+        JsonObject *row = q_json_object_at(rows, i);
 
         if (row == NULL || !q_json_bool(row, "online", false))
             continue;
@@ -294,12 +295,9 @@ request_parameters(Join *join)
     json_object_set_string_member(parameters, "join-secret", join->state.secret);
     if (args->nodeid > 0)
         json_object_set_int_member(parameters, "nodeid", args->nodeid);
-    if (args->force)
-        json_object_set_int_member(parameters, "force", 1);
-    if (args->replace)
-        json_object_set_int_member(parameters, "replace", 1);
-    if (args->dry_run)
-        json_object_set_int_member(parameters, "dry-run", 1);
+    q_json_set_nonzero(parameters, "force", (bool)args->force);
+    q_json_set_nonzero(parameters, "replace", args->replace);
+    q_json_set_nonzero(parameters, "dry-run", (bool)args->dry_run);
     q_json_set_optional(parameters, "new_node_ip", join->own_ip);
     for (int i = 0; i < COROSYNC_LINKS; i++) {
         g_autofree char *name = g_strdup_printf("link%d", i);

@@ -4,6 +4,7 @@
 #include <netinet/ip_icmp.h>
 #include <netinet/tcp.h>
 #include <string.h>
+#include "base/json_fields.h"
 #include "sys/process.h"
 
 enum { IP_MS = 10000, RESPONSE_US = 500000, ECHO_MIN_BYTES = 64, REPLY_BYTES = 128 };
@@ -35,7 +36,7 @@ network_probe_ip(JsonObject *into, const char *key, const char *arguments, GErro
 GPtrArray *
 network_probe_gateways(JsonObject *state)
 {
-    g_autoptr(GPtrArray) routes = network_state_rows(state, "routes");
+    g_autoptr(GPtrArray) routes = q_json_objects(state, "routes");
     GPtrArray *hops = g_ptr_array_new();
 
     for (guint i = 0; i < routes->len; i++) {
@@ -48,7 +49,7 @@ network_probe_gateways(JsonObject *state)
         if (json_object_has_member(route, "gateway")) {
             g_ptr_array_add(hops, route);
         }
-        g_ptr_array_extend_and_steal(hops, network_state_rows(route, "nexthops"));
+        g_ptr_array_extend_and_steal(hops, q_json_objects(route, "nexthops"));
     }
     return hops;
 }
@@ -175,7 +176,7 @@ network_probe_host(const char *address)
         return GATEWAY_ECHOES;
     }
     network_probe_ip(state, "routes", arguments, NULL);
-    g_autoptr(GPtrArray) routes = network_state_rows(state, "routes");
+    g_autoptr(GPtrArray) routes = q_json_objects(state, "routes");
     if (routes->len == 0) {
         return GATEWAY_UNUSED;
     }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "base/json_fields.h"
 #include "cfs/client/datacenter.h"
 #include "cfs/client/queries.h"
 #include "cluster/host_address.h"
@@ -95,7 +96,7 @@ find_network_owner(JsonObject *device)
 static const char *
 find_spare_nic(JsonObject *state)
 {
-    g_autoptr(GPtrArray) devices = network_state_rows(state, "devices");
+    g_autoptr(GPtrArray) devices = q_json_objects(state, "devices");
 
     for (guint i = 0; i < devices->len; i++) {
         const char *name = q_json_string(devices->pdata[i], "ifname", "");

@@ -1,5 +1,6 @@
 #include "setup/nics.h"
 #include <string.h>
+#include "base/json_fields.h"
 #include "netdev/interfaces_file.h"
 #include "network/core/state.h"
 #include "ops/setup/setup_priv.h"
@@ -66,7 +67,7 @@ is_wired_nic(JsonObject *nic)
 static GPtrArray *
 find_unpinned(const Setup *setup, bool with_kernel_name)
 {
-    g_autoptr(GPtrArray) devices = network_state_rows(setup->network, "devices");
+    g_autoptr(GPtrArray) devices = q_json_objects(setup->network, "devices");
     GPtrArray *nics = g_ptr_array_new();
 
     for (guint i = 0; i < devices->len; i++) {

@@ -1,6 +1,7 @@
 #include "ops/site/recover.h"
 #include <string.h>
 #include "backup/core/progress.h"
+#include "base/json_write.h"
 #include "base/plural.h"
 #include "guest/config/file.h"
 #include "sys/clock.h"
@@ -153,9 +154,7 @@ restore_parameters(const SiteSurvey *survey, const RecoveryVm *vm)
     q_json_set_optional(parameters, "storage-map", options->storage_map);
     q_json_set_optional(parameters, "bridge-map", options->bridge_map);
     q_json_set_optional(parameters, "rehearse-bridge", options->rehearse_bridge);
-    if (options->rehearse_timeout_s != 0) {
-        json_object_set_int_member(parameters, "rehearse-timeout", options->rehearse_timeout_s);
-    }
+    q_json_set_nonzero(parameters, "rehearse-timeout", options->rehearse_timeout_s);
     if (options->rehearses || vm->starts) {
         json_object_set_int_member(parameters, options->rehearses ? "rehearse" : "live-restore", 1);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/json_fields.h"
+#include "base/json_write.h"
 #include "cfs/client/constants.h"
 #include "guest/config/file.h"
 #include "guest/volume/disks.h"
@@ -68,12 +69,6 @@ diverged_lock(GError **error)
                : NULL;
 }
 
-void
-diverged_copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
-{
-    json_object_set_member(to, name, json_node_copy(value));
-}
-
 bool
 diverged_update(const char *name, JsonObject *members, GError **error)
 {
@@ -83,7 +78,7 @@ diverged_update(const char *name, JsonObject *members, GError **error)
     if (record == NULL) {
         return false;
     }
-    json_object_foreach_member(members, diverged_copy_member, record);
+    json_object_foreach_member(members, q_json_copy_member, record);
     return diverged_write(name, record, error);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "guest/volume/release.h"
 #include "replication/replica/diverged_priv.h"
 #include "storage/core/chain.h"
@@ -263,7 +264,7 @@ diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArra
 {
     g_autoptr(JsonObject) record = diverged_new_record(name, diverged_vmid(name));
 
-    json_object_foreach_member(members, diverged_copy_member, record);
+    json_object_foreach_member(members, q_json_copy_member, record);
     if (!check_room_for_copies(set, volids, error)
         || !record_copies(set, name, volids, record, error)) {
         return false;

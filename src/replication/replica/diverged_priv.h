@@ -7,7 +7,6 @@
 QFileLock *diverged_lock(GError **error); /* of all records, for diverged_write() */
 bool diverged_write(const char *name, JsonObject *record, GError **error) Q_MUST_CHECK;
 JsonObject *diverged_new_record(const char *name, uint32_t vmid);
-void diverged_copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to);
 
 /* @rows are the `volumes` of a record. */
 void diverged_add_row(JsonArray *rows, const char *volid, const char *kept, uint64_t size_bytes);

@@ -1,6 +1,7 @@
 #include "replication/replica/status.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "cfs/client/constants.h"
 #include "cfs/client/queries.h"
 #include "guest/power/lifecycle.h"
@@ -54,14 +55,6 @@ put_tags(JsonObject *row, const Replica *replica)
     json_object_set_string_member(row, "has", tags->str);
 }
 
-static void
-put_string(JsonObject *row, const char *name, const char *text)
-{
-    if (text != NULL) {
-        json_object_set_string_member(row, name, text);
-    }
-}
-
 /* The lack of a device may only mean that it is not active, so the inspection decides. */
 static bool
 is_missing_or_damaged(const Replica *replica, StorageSet *set, GPtrArray *volids)
@@ -103,20 +96,20 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
     json_object_set_int_member(row, complete ? "time" : "partial_time",
                                replica_newest(replica)->time_s);
     g_autofree char *position = data_position_text(replica_newest(replica)->position);
-    put_string(row, "position", *position != '\0' ? position : NULL);
+    q_json_set_optional(row, "position", *position != '\0' ? position : NULL);
     put_tags(row, replica);
-    put_string(row, "outdated", outdated);
-    put_string(row, "doubt", assessment.doubt);
+    q_json_set_optional(row, "outdated", outdated);
+    q_json_set_optional(row, "doubt", assessment.doubt);
     g_autofree char *why =
         complete ? NULL : g_strdup_printf("'%s' is not replicated yet", assessment.verdict.lacking);
-    put_string(row, "why", why);
+    q_json_set_optional(row, "why", why);
 
     if (!replica_usable(replica, sent, &unsent) || outdated != NULL
         || is_missing_or_damaged(replica, set, needed)) {
         g_autofree char *change =
             g_strdup_printf("%" G_GINT64_FORMAT " %s", disk_history_serial(context->history),
                             unsent != NULL ? unsent : "");
-        put_string(row, "wants_run", change);
+        q_json_set_optional(row, "wants_run", change);
     }
 }
 
@@ -150,15 +143,16 @@ put_session(JsonObject *row, const Replica *replica)
     g_autofree char *reason = NULL;
     Durability durability = durability_of(replica->vmid, replica->job, &reason);
 
-    put_string(row, "not_durable", reason);
+    q_json_set_optional(row, "not_durable", reason);
     if (json_object_has_member(row, "wants_run") || durability == DURABILITY_UNCHECKED) {
         return;
     }
     const char *session = durability == DURABILITY_TRUSTED ? replica_session(replica) : NULL;
     bool is_void =
         session == NULL && replica->state == REPLICA_IDLE && !replica->accepted && !replica->found;
-    put_string(row, "session", session);
-    put_string(row, "wants_run", is_void ? "void" : NULL); /* a stopped VM has no other trigger */
+    q_json_set_optional(row, "session", session);
+    q_json_set_optional(row, "wants_run",
+                        is_void ? "void" : NULL); /* a stopped VM has no other trigger */
 }
 
 /* While the source is online, a run is the remedy for a doubtful replica. A synchronous job of a
@@ -175,9 +169,9 @@ advise_run(JsonObject *row, CfsClient *cfs, const ReplicationJob *job, const cha
     g_autofree char *text = replica_doubt_with_source(doubt, job->id, source, cfs_client_node(cfs));
     bool is_modified = strcmp(text, doubt) != 0;
 
-    put_string(row, "doubt", text);
+    q_json_set_optional(row, "doubt", text);
     if (job->sync && is_modified && !json_object_has_member(row, "wants_run")) {
-        put_string(row, "wants_run", "modified");
+        q_json_set_optional(row, "wants_run", "modified");
     }
 }
 
@@ -194,7 +188,7 @@ put_jobless(JsonObject *row, const Replica *replica)
             g_string_append_printf(volids, "%s%s", volids->len > 0 ? " " : "", volid);
         }
     }
-    put_string(row, "jobless", volids->len > 0 ? volids->str : NULL);
+    q_json_set_optional(row, "jobless", volids->len > 0 ? volids->str : NULL);
 }
 
 /* Returns: NULL if the VM is on no node, or unless @own on this one. */
@@ -218,15 +212,15 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         }
     }
     JsonObject *row = json_object_new();
-    put_string(row, "job", replica->job);
+    q_json_set_optional(row, "job", replica->job);
     if (!own && replication_storage_is_lost(set, needed)) {
-        put_string(row, "why", "its storage does not respond");
+        q_json_set_optional(row, "why", "its storage does not respond");
     } else if (!replica_context_read(cfs, replica->vmid, file->config, &context, &error)) {
-        put_string(row, "why", error->message);
+        q_json_set_optional(row, "why", error->message);
     } else if (replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
-        put_string(row, "why", "its replica is of an earlier VM with this ID");
+        q_json_set_optional(row, "why", "its replica is of an earlier VM with this ID");
     } else if (replica->state == REPLICA_PROMOTED || replica_newest(replica)->seq == 0) {
-        put_string(row, "why", "there is no complete replica yet");
+        q_json_set_optional(row, "why", "there is no complete replica yet");
     } else {
         describe(row, replica, &context, set, file->config);
         json_object_set_int_member(row, "max_loss", max_loss_s(jobs, replica));
@@ -253,7 +247,7 @@ static void
 put_lock(JsonObject *row, const ForeignLock *lock)
 {
     if (lock != NULL) {
-        put_string(row, lock->is_vm ? "locked_by_vm" : "locked_by", lock->holder);
+        q_json_set_optional(row, lock->is_vm ? "locked_by_vm" : "locked_by", lock->holder);
     }
 }
 
@@ -294,11 +288,9 @@ put_faults(JsonObject *status, CfsClient *cfs, StorageSet *set, GPtrArray *jobs,
             fault->record != NULL ? row_of(cfs, set, jobs, fault->record, true) : NULL;
 
         row = row != NULL ? row : json_object_new();
-        put_string(row, "own", fault->why);
+        q_json_set_optional(row, "own", fault->why);
         json_object_set_int_member(row, "version", (int64_t)fault->version);
-        if (fault->replaced) {
-            json_object_set_int_member(row, "replaced", 1);
-        }
+        q_json_set_nonzero(row, "replaced", (bool)fault->replaced);
         json_object_set_object_member(status, name, row);
     }
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "guest/config/branches.h"
 #include "guest/volume/disks.h"
 #include "guest/config/file.h"
@@ -495,12 +496,6 @@ replica_look_again(Replica *replica, StorageSet *set)
     return found && replica_write(replica, NULL);
 }
 
-static void
-keep_mark(JsonObject *old, const char *volid, JsonNode *mark, gpointer marks)
-{
-    json_object_set_member(marks, volid, json_node_copy(mark));
-}
-
 /* The record comes first: until it is written, the undo may be applied again. */
 static bool
 end_undo(Replica *replica, StorageSet *set, GError **error)
@@ -564,7 +559,8 @@ replica_settle_run(Replica *replica, StorageSet *set, GPtrArray *untouched, bool
 
         replica_applied(replica);
         replica_mark(replica, set);
-        json_object_foreach_member(old_marks, keep_mark, replica->marks); /* they stay in doubt */
+        json_object_foreach_member(old_marks, q_json_copy_member,
+                                   replica->marks); /* they stay in doubt */
         /* A generation without a position must not keep the labels of the last one. */
         if (replica->now.position.branch != 0 ? labels
                                               : json_object_get_size(replica->labels) > 0) {

@@ -1,6 +1,7 @@
 #include "replication/replica/twins.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/json_write.h"
 #include "replication/wire/stream.h"
 #include "storage/volume/changes.h"
 #include "sys/file.h"
@@ -173,12 +174,6 @@ twins_export(uint32_t vmid, const char *volid, size_t max_bytes)
     return text != NULL && strlen(text) <= max_bytes ? json_object_ref(records) : NULL;
 }
 
-static void
-import_record(JsonObject *records, const char *id, JsonNode *record, gpointer ours)
-{
-    json_object_set_member(ours, id, json_node_copy(record));
-}
-
 bool
 twins_import(uint32_t vmid, const char *volid, JsonObject *records, GError **error)
 {
@@ -187,7 +182,7 @@ twins_import(uint32_t vmid, const char *volid, JsonObject *records, GError **err
     if (q_json_object(all, volid) == NULL) {
         json_object_set_object_member(all, volid, json_object_new());
     }
-    json_object_foreach_member(records, import_record, q_json_object(all, volid));
+    json_object_foreach_member(records, q_json_copy_member, q_json_object(all, volid));
     return write_all(vmid, all, error);
 }
 

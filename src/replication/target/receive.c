@@ -113,9 +113,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     JsonArray *rows = json_array_new();
 
     json_object_set_int_member(answer, "seq", seq);
-    if (generation != NULL) {
-        json_object_set_string_member(answer, "generation", generation);
-    }
+    q_json_set_optional(answer, "generation", generation);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         const Volume *volume = receiver->volumes->pdata[i];
         json_array_add_string_element(rows, volume->file_bytes > 0 ? "file"
@@ -132,9 +130,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     if (receiver->mode == RECEIVE_SESSION) {
         json_object_set_string_member(answer, "boot", cfs_client_boot(receiver->cfs));
     }
-    if (receiver->aside != NULL) {
-        json_object_set_string_member(answer, "diverged", receiver->aside);
-    }
+    q_json_set_optional(answer, "diverged", receiver->aside);
     return answer;
 }
 

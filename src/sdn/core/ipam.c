@@ -1,5 +1,6 @@
 #include "sdn/core/ipam.h"
 #include <string.h>
+#include "base/json_write.h"
 #include "base/sorted.h"
 
 /* The addresses in use of one subnet. */
@@ -322,18 +323,10 @@ member(JsonObject *parent, const char *name)
 void
 sdn_address_write(const SdnAddress *address, JsonObject *entry)
 {
-    if (address->gateway) {
-        json_object_set_int_member(entry, "gateway", 1);
-    }
-    if (address->vmid != 0) {
-        json_object_set_int_member(entry, "vmid", address->vmid);
-    }
-    if (address->mac != NULL) {
-        json_object_set_string_member(entry, "mac", address->mac);
-    }
-    if (address->hostname != NULL) {
-        json_object_set_string_member(entry, "hostname", address->hostname);
-    }
+    q_json_set_nonzero(entry, "gateway", (bool)address->gateway);
+    q_json_set_nonzero(entry, "vmid", address->vmid);
+    q_json_set_optional(entry, "mac", address->mac);
+    q_json_set_optional(entry, "hostname", address->hostname);
 }
 
 char *

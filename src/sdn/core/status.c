@@ -77,9 +77,7 @@ sdn_status_text(const SdnStatus *status, size_t max_bytes)
     json_object_set_int_member(root, "version", status->version);
     json_object_set_object_member(root, "faults", faults);
     json_object_set_array_member(root, "pending", pending);
-    if (failure != NULL) {
-        json_object_set_string_member(root, "failure", failure);
-    }
+    q_json_set_optional(root, "failure", failure);
     return q_json_object_text(root, Q_JSON_COMPACT);
 }
 

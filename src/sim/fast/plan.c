@@ -1,4 +1,5 @@
 #include "base/json.h"
+#include "base/json_write.h"
 #include "sim/fast/fast_priv.h"
 
 /* Which faults a seed draws, and the fewest of them that still break something. */
@@ -193,12 +194,9 @@ fast_story(uint64_t seed, const FastOptions *options, const GArray *faults,
     JsonArray *list = json_array_new();
 
     json_object_set_string_member(object, "name", name);
-    if (options->profile != NULL)
-        json_object_set_string_member(object, "profile", options->profile);
-    if (options->combined_rules)
-        json_object_set_boolean_member(object, "combined_rules", TRUE);
-    if (options->domains)
-        json_object_set_boolean_member(object, "domains", TRUE);
+    q_json_set_optional(object, "profile", options->profile);
+    q_json_set_flag(object, "combined_rules", options->combined_rules);
+    q_json_set_flag(object, "domains", options->domains);
     json_object_set_string_member(object, "seed", number);
     json_object_set_int_member(object, "hosts", options->hosts);
     json_object_set_int_member(object, "guests", options->guests);

@@ -1,5 +1,7 @@
 #include "storage/core/chain.h"
 #include <string.h>
+#include "base/json_fields.h"
+#include "base/json_write.h"
 
 JsonArray *
 chain_json(GPtrArray *chain)
@@ -13,12 +15,8 @@ chain_json(GPtrArray *chain)
         json_object_set_string_member(row, "name", snapshot->name);
         json_object_set_string_member(row, "id", snapshot->id);
         q_json_set_optional(row, "twin", snapshot->twin);
-        if (snapshot->is_foreign) {
-            json_object_set_boolean_member(row, "foreign", TRUE);
-        }
-        if (snapshot->is_received) {
-            json_object_set_boolean_member(row, "received", TRUE);
-        }
+        q_json_set_flag(row, "foreign", snapshot->is_foreign);
+        q_json_set_flag(row, "received", snapshot->is_received);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -36,8 +34,7 @@ chain_parse(JsonArray *rows, GError **error)
     g_autoptr(GPtrArray) chain = storage_snapshots_new();
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *node = json_array_get_element(rows, i);
-        JsonObject *row = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+        JsonObject *row = q_json_object_at(rows, i);
         const char *name = row != NULL ? q_json_string(row, "name", "") : "";
 
         if (!chain_name_is_valid(name)) {

@@ -193,9 +193,7 @@ device_row(const char *line)
     JsonObject *row = json_object_new();
 
     json_object_set_string_member(row, "name", head[0]);
-    if (head[1] != NULL) {
-        json_object_set_string_member(row, "state", head[1]);
-    }
+    q_json_set_optional(row, "state", head[1]);
     for (size_t i = 0; counts && i < G_N_ELEMENTS(counters); i++) {
         json_object_set_int_member(row, counters[i], zfs_number(fields[2 + i]));
     }

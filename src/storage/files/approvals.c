@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/json_fields.h"
 #include "cfs/client/conversion.h"
 #include "cfs/client/queries.h"
 #include "storage/core/qcow2_links.h"
@@ -14,20 +15,12 @@ constexpr size_t HEAD_BYTES = 65536;
 
 /* ------------------------------------------------------------------ the files */
 
-static JsonObject *
-parse(const char *text)
-{
-    JsonObject *approvals = q_json_parse_object(text, -1, nullptr);
-
-    return approvals != nullptr ? approvals : json_object_new();
-}
-
 JsonObject *
 approvals_read(CfsClient *cfs, const char *file, uint64_t *version, GError **error)
 {
     g_autofree char *text = cfs_read_or_empty(cfs, file, version, error);
 
-    return text != nullptr ? parse(text) : nullptr;
+    return text != nullptr ? q_json_parse_or_empty(text) : nullptr;
 }
 
 /* Returns: whether @approvals has changed */
@@ -49,7 +42,7 @@ merge(JsonObject *approvals, JsonObject *added)
 static char *
 merge_text(const char *text, gpointer added, GError **error)
 {
-    g_autoptr(JsonObject) approvals = parse(text);
+    g_autoptr(JsonObject) approvals = q_json_parse_or_empty(text);
 
     merge(approvals, added);
     return q_json_object_text(approvals, Q_JSON_COMPACT);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/format_version.h"
 #include "base/json.h"
+#include "base/json_write.h"
 #include "guest/operation/core/effect_damage.h"
 #include "base/property_string.h"
 
@@ -84,9 +85,7 @@ effect_text(const Effect *effect)
             json_object_set_int_member(object, numbers[i].name, NUMBER(effect, i));
         }
     }
-    if (effect->abandoned) {
-        json_object_set_boolean_member(object, "abandoned", TRUE);
-    }
+    q_json_set_flag(object, "abandoned", effect->abandoned);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 

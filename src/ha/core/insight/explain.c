@@ -305,8 +305,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
     explain->view = ha_view_new(explain->world, explain->timing,
                                 explain->facts->node != NULL ? explain->facts->node : "");
     if (explain->service == NULL) {
-        if (explain->config->node != NULL)
-            json_object_set_string_member(answer, "node", explain->config->node);
+        q_json_set_optional(answer, "node", explain->config->node);
         explain_state(explain, NULL);
     } else if (!explain->world->quorate) { /* all nodes count as offline then */
         json_object_set_string_member(answer, "node", explain->service->node);
@@ -331,8 +330,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
     else
         explain_say(explain, "it is no longer configured: the CRM stops managing it");
     explain_rules(explain, sid);
-    if (next != NULL)
-        json_object_set_string_member(answer, "next", next);
+    q_json_set_optional(answer, "next", next);
     json_object_set_array_member(answer, "why", explain->why);
     json_object_set_array_member(answer, "waits", explain->waits);
     JsonObject *wait = is_down(explain) ? ha_wait_choose(explain->waits) : NULL;

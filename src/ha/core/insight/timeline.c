@@ -313,10 +313,8 @@ static JsonObject *
 finished_row(const Incident *incident)
 {
     g_autoptr(GPtrArray) sids = q_sorted_keys(incident->waiting);
-    JsonArray *waiting = json_array_new();
+    JsonArray *waiting = q_json_strings(sids);
 
-    for (guint i = 0; i < sids->len; i++)
-        json_array_add_string_element(waiting, sids->pdata[i]);
     json_object_set_array_member(incident->row, "waiting", waiting);
     json_object_set_string_member(incident->row, "phase", phase_of(incident));
     return json_object_ref(incident->row);

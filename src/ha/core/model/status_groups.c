@@ -1,4 +1,5 @@
 #include "ha/core/model/status_groups.h"
+#include "base/json_fields.h"
 #include "base/json_write.h"
 #include "base/sorted.h"
 #include "ha/core/model/json_out.h"
@@ -102,12 +103,7 @@ ha_status_put_compact(GString *out, const HaStatus *status, size_t max_bytes)
 static JsonObject *
 object_at(JsonNode *pair, guint index)
 {
-    JsonArray *array = JSON_NODE_HOLDS_ARRAY(pair) ? json_node_get_array(pair) : NULL;
-    JsonNode *node = array != NULL && index < json_array_get_length(array)
-                         ? json_array_get_element(array, index)
-                         : NULL;
-
-    return node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+    return q_json_object_at(q_json_rows(pair), index);
 }
 
 /* Returns: (transfer full): NULL if @groups is damaged */
