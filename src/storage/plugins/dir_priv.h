@@ -41,3 +41,11 @@ char *dir_rename(const QSection *section, const char *name, uint32_t vmid, const
                  GError **error);
 char *dir_open_snapshot(const QSection *section, const char *name, const char *snapshot,
                         char **inside, GError **error);
+
+/* The members of a StoragePlugin that all types with plain image files share. */
+#define DIR_VOLUME_METHODS                                                                         \
+    .list = dir_list, .path = dir_path, .stat = dir_stat, .reserve = dir_reserve,                  \
+    .make = dir_make, .free = dir_free, .snapshots = dir_snapshots, .snapshot = dir_snapshot,      \
+    .snapshot_remove = dir_snapshot_remove, .rollback = dir_rollback, .resize = dir_resize,        \
+    .make_template = dir_make_template, .clone = dir_clone, .rename = dir_rename,                  \
+    .open_snapshot = dir_open_snapshot
