@@ -29,7 +29,7 @@ journey('the overview counts the VMs without a backup', async (it) => {
     node('qm', 'create', '101', '--name', 'db');
     await logIn(it);
     const warning = it.getByRole('link', { name: 'VM 100 is not backed up: no backup job selects it' });
-    await it.getByRole('listitem').filter({ has: warning }).getByText('1 more of this kind').waitFor();
+    await it.getByRole('listitem').filter({ has: warning }).getByText('The same applies to VM 101.').waitFor();
     await shoot(it, 'backup-overview');
     await warning.click();
 });

@@ -93,7 +93,7 @@ journey('rules that contradict each other are refused before they are saved', as
     await dialog.getByLabel(/vm:100/).check();
     await dialog.getByLabel('Priority of node2').selectOption('1');
     await dialog.getByLabel('Strict').check();
-    await dialog.getByText('Contradiction').first().waitFor();
+    await dialog.getByText('HA will ignore the rule').first().waitFor();
     await shoot(it, 'contradiction');
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     await it.getByRole('button', { name: 'Remove home' }).click();

@@ -147,9 +147,8 @@ journey('a node is emptied: first the plan, then how far it is, and back', async
     await go(it, '/node/node3');
     await it.getByRole('button', { name: 'Maintenance' }).click();
     const dialog = it.getByRole('dialog');
-    await dialog.getByText(/vm:102 mail: node3 → node[12]/).waitFor();
-    await dialog.getByText('vm:103 wiki stays: no other node may take it').waitFor();
-    await dialog.getByText(/node1, node2: .*tied/).waitFor();
+    await dialog.getByText(/mail: VM 102 will migrate from node3 to node[12]/).waitFor();
+    await dialog.getByText(/wiki: VM 103 will stay on node3: .*node1, node2: .*tied/).waitFor();
     await look(it, 'maintenance-plan');
     await dialog.getByRole('button', { name: 'Begin' }).click();
     await it.getByText(/In maintenance, but 1 VM still runs here/).waitFor();

@@ -46,7 +46,7 @@ journey('a rule moves what its preview has said', async (it) => {
     await dialog.getByLabel(/vm:100/).check();
     await dialog.getByLabel('Priority of node2').selectOption('100');
     await dialog.getByLabel('Priority of node3').selectOption('10');
-    await dialog.getByText(/guest100: node1 → node2/).waitFor();
+    await dialog.getByText(/guest100: VM 100 will migrate from node1 to node2/).waitFor();
     await shoot(it, 'preview');
     await dialog.getByRole('button', { name: 'Save' }).click();
     await it.getByRole('cell', { name: 'home', exact: true }).waitFor();
@@ -118,7 +118,7 @@ journey('guests without room to be apart: the rule is refused, and names who sta
     await tabTo(dialog.getByLabel(/vm:101/), 'Space');
     await typeIn(dialog.getByLabel('Affinity'), 'Keep Separate');
     await dialog
-        .getByText(/Contradiction: .*vm:100.*vm:101|Contradiction: .*home/)
+        .getByText(/HA will ignore the rule .*(vm:100.*vm:101|home)/)
         .first()
         .waitFor();
     await shoot(it, 'no-room-apart');

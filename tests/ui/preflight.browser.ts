@@ -33,25 +33,25 @@ journey('reboot and maintenance', async (it) => {
     await eventually('VM 100 is protected', () => run('pvecm preflight reboot node2').includes('VM 100'));
     await logIn(it);
     await openReboot(it, 'node1');
-    await shows(it, 'reboot', /db will be shut down until node1 is back/, /web will be shut down, and will not start/);
+    await shows(it, 'reboot', /db: VM 100 will be shut down until node1 is back/, /web: VM 101 will be shut down, and will not/);
     await cancel(it);
     await press(it, 'Maintenance');
-    await shows(it, 'maintenance', /db: node1 → node2/, /web stays: it is not under HA/);
+    await shows(it, 'maintenance', /VM 100 will migrate from node1 to node2/, /VM 101 will stay on node1: it is not under HA/);
     await cancel(it);
 });
 
 journey('removing a storage or a job', async (it) => {
     await go(it, '/dc/storage');
     await press(it, 'Remove tank');
-    await shows(it, 'storage', /db will not be able to start again/, /job 'daily' will fail/);
+    await shows(it, 'storage', /VM 100 will not be able to start again/, /job 'daily' will fail/);
     await cancel(it);
     await go(it, '/dc/replication');
     await press(it, /^Remove .*100-0/);
-    await shows(it, 'replication', /db would not restart if node1 fails/);
+    await shows(it, 'replication', /VM 100 would not restart if node1 fails/);
     await cancel(it);
     await go(it, '/dc/backup');
     await press(it, 'Remove daily');
-    await shows(it, 'backup', /web will not be backed up by any job/);
+    await shows(it, 'backup', /VM 101 will not be backed up by any job/);
     await dialog(it).getByRole('button', { name: 'Remove' }).click();
     await dialog(it).waitFor({ state: 'detached' });
     assert.equal(await it.locator('.caution').count(), 0, 'no banner repeats the dialog');
@@ -63,21 +63,21 @@ journey('a rule, an update, a revert and leaving', async (it) => {
     await dialog(it).getByLabel(/vm:100/).check();
     await dialog(it).getByLabel('Priority of node1').selectOption('1');
     await dialog(it).getByLabel('Strict').check();
-    await shows(it, 'rule', /db would not restart if node1 fails/);
+    await shows(it, 'rule', /VM 100 would not restart if node1 fails/);
     await cancel(it);
     await go(it, '/dc/updates');
     await press(it, 'Rolling update');
     await dialog(it).getByLabel('node2').check();
     await dialog(it).getByRole('button', { name: 'Show the plan' }).click();
-    await shows(it, 'update', /db would not restart if node1 fails while node2 is out of service/);
+    await shows(it, 'update', /VM 100 would not restart if node1 fails while node2 is out of service/);
     await cancel(it);
     await go(it, '/dc/changes');
     await it.getByRole('row', { name: /ha\/resources/ }).getByRole('button', { name: 'Revert' }).first().click();
-    await shows(it, 'revert', /db will not be protected by HA any more/);
+    await shows(it, 'revert', /VM 100 will not be protected by HA any more/);
     await cancel(it);
     await go(it, '/dc/cluster');
     await press(it, 'Remove node1 from the cluster');
-    await shows(it, 'leave', /db will be left on node1/);
+    await shows(it, 'leave', /VM 100 will be left on node1/);
     assert.equal(await it.locator('.caution').count(), 0, 'a dry run raises no banner');
     await cancel(it);
 });
@@ -88,9 +88,9 @@ journey('the end of a maintenance', async (it) => {
     run('ha-manager set vm:100 --failback 0');
     await go(it, '/node/node1');
     await press(it, 'End maintenance');
-    await shows(it, 'no-failback', /db stays on node2: its failback is off/);
+    await shows(it, 'no-failback', /VM 100 will stay on node2: its failback is off/);
     run('ha-manager set vm:100 --failback 1');
-    await shows(it, 'return', /db: node2 → node1/);
+    await shows(it, 'return', /VM 100 will migrate from node2 to node1/);
     await dialog(it).getByRole('button', { name: 'End', exact: true }).click();
     await eventually('VM 100 is protected again', () => run('pvecm preflight reboot node2').includes('if node1 fails'));
 });
@@ -118,7 +118,7 @@ journey('what-if is green only while it is current, and every running VM would r
 journey('an open dialog notices that the reboot would cost the quorum', async (it) => {
     await openReboot(it, 'node2');
     lab('power', 'off', 'node3');
-    await shows(it, 'quorum', /will lose quorum without node2/, /db will be suspended/);
+    await shows(it, 'quorum', /will lose quorum without node2/, /VM 100 will be suspended/);
     await cancel(it);
 });
 
@@ -128,5 +128,9 @@ journey('a preflight without a response does not hold up the action', async (it)
     await press(it, /^Remove .*100-0/);
     await dialog(it).getByText('Checking the consequences…').waitFor();
     await dialog(it).getByRole('button', { name: 'Remove' }).click();
-    await it.locator('.caution').getByText(/VM 100/).first().waitFor();
+    await it.locator('.caution').getByText(/VM 100 will not be replicated to node2/).waitFor();
+    await it.getByRole('button', { name: 'User root@pam' }).click();
+    await it.getByRole('menuitem', { name: 'Deutsch' }).click();
+    await it.locator('.caution').getByText('VM 100 wird nicht mehr nach node2 repliziert').waitFor();
+    await inspect(it, 'preflight-caution-german');
 });

@@ -14,13 +14,13 @@ journey('the overview shows the rooms, and what the loss of each would cause', a
         on(node, 'ha-manager', 'add', `vm:${vmid}`);
     }
     await logIn(it);
-    await it.getByRole('region', { name: 'room-a' }).getByText('it holds most of the votes').waitFor();
+    await it.getByRole('region', { name: 'room-a' }).getByText('it holds 2 of 3 votes').waitFor();
     await it.getByRole('region', { name: 'room-b' }).getByText('1 VM restarts').waitFor({ timeout: 120_000 });
-    await it.getByText('in which domain the shared storage "shared" stands').waitFor();
+    await it.getByText("VMs on the shared storage 'shared' may not survive").waitFor();
     await it.getByRole('region', { name: 'room-a' }).scrollIntoViewIfNeeded();
     await inspect(it, 'rooms');
     await it.setViewportSize({ width: 390, height: 844 });
-    await it.getByText('in which domain').scrollIntoViewIfNeeded();
+    await it.getByText('VMs on the shared storage').scrollIntoViewIfNeeded();
     await shoot(it, 'rooms-phone');
     await it.setViewportSize({ width: 1440, height: 900 });
 });

@@ -90,7 +90,7 @@ journey('32 nodes, 3,000 guests, 2,400 of them under HA', async (it) => {
     await it.getByText(/3000 VMs/).waitFor({ timeout: 300_000 });
     await go(it, '/dc/overview');
     await it.getByRole('link', { name: /^The recovery of VM \d+ is blocked/ }).waitFor({ timeout: 180_000 });
-    await it.getByText(/^Node node\d+ is down \(28 more of this kind\)/).waitFor();
+    await it.getByText(/^Node node\d+ is down\. The same applies to node\d+, .* and 16 more\./).waitFor();
 });
 
 /** Page, what is there when it is complete, and a button that opens a dialog on it. */

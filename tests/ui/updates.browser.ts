@@ -33,9 +33,9 @@ journey('maintenance moves a VM outside HA on request, and brings it back', asyn
     const dialog = it.getByRole('dialog');
     await go(it, '/node/node2');
     await it.getByRole('button', { name: 'Maintenance' }).click();
-    await dialog.getByText('vm:100 web stays: it is not under HA').waitFor();
+    await dialog.getByText('web: VM 100 will stay on node2: it is not under HA').waitFor();
     await dialog.getByLabel('Also migrate VMs outside HA').check();
-    await dialog.getByText('vm:100 web leaves, and returns afterwards').waitFor();
+    await dialog.getByText('web: VM 100 will migrate from node2').waitFor();
     await inspect(it, 'maintenance-all');
     await dialog.getByRole('button', { name: 'Begin' }).click();
     await dialog.getByText('TASK OK').waitFor();

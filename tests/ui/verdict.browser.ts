@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { go, inspect, isSafe, journey, logIn, on } from './browser.ts';
+import { eventually, go, inspect, isSafe, journey, logIn, on } from './browser.ts';
 
 /* The verdict on the overview, its buttons, accepted findings, and the banner after an action. */
 
 const verdict = (it: Page) => it.getByRole('region', { name: 'Verdict' });
 const row = (it: Page, text: RegExp) =>
     it.getByRole('region', { name: 'Cluster check' }).getByRole('listitem').filter({ hasText: text });
+const member = (it: Page, text: RegExp) => it.locator('.members > li').filter({ hasText: text });
 const press = (it: Page, name: string) => it.getByRole('dialog').getByRole('button', { name, exact: true }).click();
 
 journey('an unprotected VM is named first, and every warning has a way out', async (it) => {
@@ -19,10 +20,13 @@ journey('an unprotected VM is named first, and every warning has a way out', asy
     await verdict(it).getByRole('button', { name: 'Protect' }).waitFor();
     await inspect(it, 'verdict-at-risk');
     await it.getByRole('button', { name: /^Show findings/ }).click();
-    await row(it, /watchdog of node2/)
+    await row(it, /watchdog of node1.*The same applies to node2 and node3/)
+        .getByRole('button', { name: 'Show each (3)' })
+        .click();
+    await member(it, /watchdog of node2/)
         .getByRole('button', { name: 'Test the watchdog' })
         .waitFor();
-    await row(it, /watchdog of node2/).scrollIntoViewIfNeeded();
+    await member(it, /watchdog of node2/).scrollIntoViewIfNeeded();
     await inspect(it, 'verdict-findings');
 });
 
@@ -97,4 +101,49 @@ journey('with the rest accepted, the cluster is safe, and a verdict that is not 
         .waitFor();
     await verdict(it).getByRole('heading', { name: 'Not everything is known' }).waitFor();
     await inspect(it, 'verdict-stale');
+    await it.unroute('**/cluster/verdict');
+});
+
+journey('many VMs with one finding are one entry, and are accepted singly or together', async (it) => {
+    const create = 'for vmid in $(seq 200 229); do printf "memory: 32\\nconfine: 0\\n" > $0/$vmid.conf; done';
+    on('node2', 'sh', '-ec', create, '/etc/pve/nodes/node2/qemu-server');
+    await it.getByRole('button', { name: /^Show findings/ }).click();
+    const group = row(it, /VM 200 has confine: 0.*The same applies to VMs 201-229/);
+    await group.getByText(/^for vmid in 200 .* 229; do qm set \$vmid --delete confine; done$/).waitFor();
+    await group.getByText('Run on node2:').waitFor();
+    await it.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    await group.getByRole('button', { name: 'Copy' }).click();
+    assert.equal(await it.evaluate(() => navigator.clipboard.readText()), await group.locator('code').innerText());
+    await group.getByRole('button', { name: 'Show each (30)' }).click();
+    await member(it, /VM 225/).getByRole('button', { name: 'Accept' }).click();
+    await it.getByRole('dialog').getByLabel('Reason').fill('a router');
+    await press(it, 'Accept');
+    const rest = row(it, /The same applies to VMs 201-224 and 226-229/);
+    await rest.getByRole('button', { name: 'Hide each' }).waitFor();
+    await member(it, /VM 201/).scrollIntoViewIfNeeded();
+    await inspect(it, 'verdict-group-open');
+    await rest.getByRole('button', { name: 'Hide each' }).click();
+    await rest.getByRole('button', { name: 'Accept' }).click();
+    await it.getByRole('dialog').getByLabel('Reason').fill('a lab');
+    await press(it, 'Accept');
+    await rest.getByText(/Accepted by root@pam on .*: a lab/).waitFor();
+    await rest.getByRole('button', { name: 'Reopen' }).click();
+    await rest.locator('code').waitFor();
+    await row(it, /VM 225 has confine: 0.*a router/).waitFor();
+});
+
+journey('the button of a group acts on all its VMs, and findings are in German too', async (it) => {
+    for (const vmid of ['110', '111', '112'])
+        on('node3', 'qm', 'create', vmid, '--memory', '32', '--args', '-boot reboot-timeout=-1', '--start', '1');
+    await row(it, /VM 110 would not restart.*VMs 111-112.*ha-manager protect 110 111 112/).scrollIntoViewIfNeeded();
+    await inspect(it, 'verdict-group');
+    await it.getByRole('button', { name: 'User root@pam' }).click();
+    await it.getByRole('menuitem', { name: 'Deutsch' }).click();
+    const group = it.locator('.card .findings > li').filter({ hasText: 'Dasselbe gilt für die VMs 111-112.' });
+    const unprotected = group.filter({ hasText: 'VM 110 würde nicht neu starten, wenn node3 ausfällt: Sie ist nicht' });
+    await unprotected.scrollIntoViewIfNeeded();
+    await inspect(it, 'verdict-group-german');
+    await unprotected.getByRole('button', { name: 'Schützen' }).click();
+    await it.getByRole('dialog').locator('button[type=submit]').click();
+    await eventually('all three are under HA', () => on('node1', 'ha-manager', 'config').match(/vm:11\d/g)?.length === 3);
 });

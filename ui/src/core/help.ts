@@ -69,16 +69,6 @@ export const HELP: Record<string, string> = {
     'storage/permissions': '../reference/permissions#storage-permissions',
 };
 
-/** The words with which the daemons' messages refer to the guide. */
-export const CITATIONS: Record<string, string> = {
-    'the troubleshooting guide': 'troubleshooting',
-    'the fencing guide': 'fencing',
-    'the notifications guide': 'notifications',
-    "'Link mode' in the guide to faulty links": 'network-faults#link-mode',
-    "'Discards' in the guide to synchronous replication": 'synchronous-replication#discards',
-    "'Older nodes' in the guide to upgrading": 'upgrade#older-nodes',
-};
-
 /** The address of a value of these tables, relative to the console. */
 export const guideAddress = (topic: string) => `docs/guide/${topic.replace(/#|$/, '.html$&')}`;
 

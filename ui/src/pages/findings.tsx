@@ -41,7 +41,7 @@ export const promiseText = ({ failures: n, 'only-ha': isOnlyHa }: Survival) =>
 
 function namesText(names: string[]): string {
     const hidden = names.length - OTHERS_NAMED;
-    return hidden > 0 ? `${names.slice(0, OTHERS_NAMED).join(', ')}, …` : listText(names, t('and'));
+    return listText(hidden > 1 ? [...names.slice(0, OTHERS_NAMED), t('{n} more', { n: hidden })] : names, t('and'));
 }
 
 /** What a finding or a group is about, beyond its sentence. */

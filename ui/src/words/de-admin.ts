@@ -208,7 +208,6 @@ export const deAdmin: Record<string, string> = {
     'Synchronize the realm': 'Realm abgleichen',
     'HA VMs migrate to other nodes, live where possible.': 'HA-VMs migrieren auf andere Knoten, wenn möglich live.',
     'Also migrate VMs outside HA': 'Auch VMs ohne HA migrieren',
-    '{guest} leaves, and returns afterwards': '{guest} verlässt den Knoten und kehrt danach zurück',
     'in sync': 'synchron',
     'ZFS pool': 'ZFS-Pool',
     'Disks of {node}': 'Platten von {node}',

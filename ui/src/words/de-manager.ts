@@ -16,6 +16,7 @@ export const deManager: Sayings = {
     'the writes since the last replication': 'die Schreibvorgänge seit der letzten Replikation',
     'no completed write': 'keinen abgeschlossenen Schreibvorgang',
     /* Why a guest is where it is, and what it waits for. */
+    'it waits for %t': 'sie wartet auf %1',
     "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%t":
         "ein Fencing-Gerät, das bestätigt, dass %1 aus ist: datacenter.cfg sagt 'fencing: hardware'%2",
     ', and no tested device can power it off': ', und kein geprüftes Gerät kann ihn abschalten',

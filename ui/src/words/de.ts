@@ -1117,7 +1117,6 @@ export const de: Record<string, string> = {
     'In maintenance, but {n} {n:VM still runs|VMs still run} here; without HA: {bare}.':
         'In Wartung, aber {n} {n:VM läuft|VMs laufen} noch hier; ohne HA: {bare}.',
     'In maintenance: no VM runs here any more.': 'In Wartung: Hier läuft keine VM mehr.',
-    '{guest} stays: it is not under HA': '{guest} bleibt: Er steht nicht unter HA',
     '{guest} stays: no other node may take it': '{guest} bleibt: Kein anderer Knoten darf ihn nehmen',
     'Link {link} to {peers} is down': 'Link {link} zu {peers} ist unterbrochen',
     flapping: 'instabil',
