@@ -36,7 +36,7 @@ same "$(secrets)" "$before" "and undoing it brings back both"
 on node1 pveum user delete eve@pve
 
 on node1 sed -i -e '1i #hunter2' -e '1i name: first' /etc/pve/$vm && change=$(newest)
-is "$(on node1 pvecm doctor)" "*pvecm revert $change nodes/node1/$vm*" "the doctor names the change that made a file faulty"
+is "$(findings node1 config-file "file=nodes/node1/$vm" command)" "*pvecm revert $change nodes/node1/$vm*" "the verdict names the change that made a file faulty"
 on node1 qm set 100 --delete description > /dev/null
 holders() { for node in node1 node2 node3; do on $node grep -rq hunter2 /var/lib/pve-cluster && echo $node; done | xargs; }
 same "$(holders)" "node1 node2 node3" "the history has a removed note"

@@ -7,22 +7,22 @@
 . "$(dirname "$0")/confinement-lib.sh"
 lab_up 2
 
-findings() { on "$1" pvecm doctor --output-format json | jq -r '[.findings[] | select(.check == "confinement") | .vmid] | join(" ")'; }
+unconfined() { findings "$1" confinement vmid | xargs; }
 cpu=$(grep -oP '^Cpus_allowed_list:\s*\K\d+' /proc/self/status)
 needs_root='-netdev tap,id=own,script=/bin/true'
 guest_create_idle node1 100 --virtio0 shared:0.01,format=qcow2 --scsihw virtio-scsi-pci --scsi0 shared:0.01 --confine 0 \
     --affinity "$cpu" > /dev/null && on node1 qm start 100 > /dev/null
 ok "an exempt VM starts" || exit
 is "$(confinement node1 100)" "none *confine: 0*" "it is not confined"
-soon 20 100 "which is a finding" findings node2
+soon 20 100 "which is a finding" unconfined node2
 on node1 qm set 100 --delete confine > /dev/null
-soon 30 100 "that stays while its QEMU is root" findings node2
+soon 30 100 "that stays while its QEMU is root" unconfined node2
 is "$(on node1 qm set 100 --args "$needs_root" 2>&1)" "*-netdev*confine: 0*" "args that need root are refused"
 is "$(on node1 qm create 101 --args "$needs_root" 2>&1)" "*-netdev*confine: 0*" "also for a new VM"
 
 on node1 qm migrate 100 node2 --online 1 --bwlimit 100000 > /dev/null
 ok "the VM migrates, over one connection" || exit
-soon 20 "" "the finding ends" findings node1
+soon 20 "" "the finding ends" unconfined node1
 level=$(confinement node2 100)
 [[ $level == full || $level == "partial the kernel has no Landlock"* ]]; ok "and is confined: $level"
 same "$(privileges node2 "$(qemu_pid node2 100)")" "1900000100 0000000000000000 1 2" "QEMU has its own user, no capabilities, and a filter"

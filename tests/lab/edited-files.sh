@@ -92,15 +92,14 @@ for case in "storage.cfg UTF-16 pvesm set local --bwlimit default=1" "user.cfg W
     before=$(digest "/etc/pve/$file")
     encode "/etc/pve/$file" "$encoding"
     ! on node1 "${command[@]}" &> /dev/null; ok "$file in $encoding: ${command[*]} fails"
-    is "$(on node1 pvecm doctor --output-format json | jq -r --arg file "$file" '.findings[] | select(.file == $file) | .text')" \
-        "*UTF-8*iconv -f $encoding *" "the doctor names the encoding"
+    is "$(findings node1 any "file=$file" reason)" "*UTF-8*iconv -f $encoding *" "the verdict names the encoding"
     [ "$file" != user.cfg ] || { ! login ada@pve long-enough; ok "the file grants nothing"; }
     on node1 sh -c "$(remedy "${command[@]}")"
     same "$(digest "/etc/pve/$file")" "$before" "the printed command restores it"
 done
 encode /etc/pve/priv/shadow.cfg UTF-16
-finding=$(on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.file == "priv/shadow.cfg") | .text')
-is "$finding" "*UTF-8*iconv -f UTF-16 *" "the doctor names the encoding of the passwords' file"
+finding=$(findings node1 config-file file=priv/shadow.cfg reason)
+is "$finding" "*UTF-8*iconv -f UTF-16 *" "the verdict names the encoding of the passwords' file"
 on node1 sh -c "iconv ${finding#*iconv }"
 login ada@pve long-enough; ok "and its command lets users log in again"
 encode $vm UTF-16

@@ -102,7 +102,7 @@ quiet qm destroy 102 --destroy-unreferenced-disks 1 && quiet qm destroy 103 --de
     on node1 test ! -e /etc/pve/priv/disk-lists/103; ok "a destroyed VM leaves no list of its disks"
 
 # --- a job is deleted from replication.cfg
-advice() { on node1 pvecm doctor --output-format json | jq -r '.findings[] | select(.check == "replica-without-job") | .remedy'; }
+advice() { findings node1 replica-without-job remedy; }
 edit node1 replication.cfg d
 soon 60 "*pvesm free local:100/*" "the replica of a job that has left the file is a finding" advice
 command=$(advice) && replica_has 77 && on node2 sh -c "${command##*run: }" > /dev/null && on node2 test ! -e $replica

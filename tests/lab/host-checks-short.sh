@@ -6,19 +6,19 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 3 --profile steady
 
-findings() { on "$1" pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | "\(.severity) \(.check) \(.text) \(.remedy)"'; }
 boot_of() { on "$1" stat -c %Y /proc/1; }
 is_in_service() { ! on node1 ha-manager status | grep -q maintenance; }
 
 # --- a renamed NIC, and a kernel without ZFS --------------------------------------------------------
 on node2 sh -ec 'mount -t tmpfs boot /boot; mount -t tmpfs src /usr/src; mkdir /usr/src/zfs-2; touch /usr/src/zfs-2/dkms.conf /boot/vmlinuz-99.1-amd64'
-[ -d /proc/spl ] || isnt "$(findings node2)" "*zfs-module*" "a node without a ZFS storage needs no module"
+[ -d /proc/spl ] || same "$(findings node2 zfs-module)" "" "a node without a ZFS storage needs no module"
 on node2 sh -ec 'printf "\nzfspool: tank\n\tpool no-such-pool\n\tnodes node2\n" >> /etc/pve/storage.cfg
     cp /etc/network/interfaces /run/interfaces; ip tuntap add enp4s0 mode tap; ip link set enp4s0 address 02:00:00:00:00:07
     printf "auto vmbr7\niface vmbr7 inet manual\n\thwaddress 02:00:00:00:00:07\n\tbridge-ports enp3s0\n" >> /etc/network/interfaces'
-is "$(findings node2)" "*fault zfs-module Node 'node2' *kernel 99.1-amd64, which boots next, has no ZFS module*pvecm setup*" \
-    "the doctor checks the kernel that boots next"
-soon 90 "*fault bridge-port Node 'node2' has no NIC 'enp3s0'*'vmbr7'*probably 'enp4s0'*" "another node's doctor names the vanished port" findings node1
+is "$(findings node2 zfs-module node=node2 severity reason remedy)" "fault *kernel 99.1-amd64, which boots next, has no ZFS module*pvecm setup*" \
+    "the verdict checks the kernel that boots next"
+soon 90 "fault enp3s0 vmbr7 enp4s0" "another node's verdict names the vanished port" \
+    findings node1 bridge-port node=node2 severity name bridge subject
 soon 90 "*node-condition*has no NIC*enp3s0*" "and it is notified" on node1 pvesh get /cluster/notifications/history --output-format json
 on node2 sh -ec 'cat /run/interfaces > /etc/network/interfaces; ip link delete enp4s0'
 

@@ -98,10 +98,9 @@ add_storage() { # PRIVSEP: in a system directory, with a new token of root
 is "$(add_storage 0)" "*HTTP 200" "root's token without privilege separation adds a storage where root can"
 is "$(add_storage 1)" "*only root*HTTP 403" "one with privilege separation does not"
 
-unencrypted() { get /cluster/doctor '[.findings[] | select(.check == "unencrypted") | .text | split(" ")[0]]'; }
-same "$(unencrypted)" '[]' "the doctor reports no unencrypted traffic by default"
+same "$(findings node1 unencrypted)" "" "the verdict reports no unencrypted traffic by default"
 on node1 pvesh set /cluster/options --migration_unsecure 1 --replication insecure
-same "$(unencrypted)" '["Migration","Replication"]' "it reports migration_unsecure and type=insecure"
+same "$(findings node1 unencrypted | xargs)" "unencrypted unencrypted/replication" "it reports migration_unsecure and type=insecure"
 
 # --- lists without quorum
 on node1 sh -ec 'pveum pool add web; pveum group add staff'

@@ -16,9 +16,9 @@ lab heal
 soon 120 "" "the report ends with the fault" link_remarks node1
 
 lab uplink down node1
-soon 120 "*node1*bridge 'vmbr0' has no uplink*" "the doctor reports a lost uplink" on node2 pvecm doctor
+soon 120 "node1 vmbr0" "the verdict reports a lost uplink" findings node2 uplink node subject
 within 120 guest_runs_on 100 node2 node3; ok "the VM leaves that node"
 same "$(lab history --json 100 | jq -r '.[-1].how')" incoming "by live migration"
 lab uplink up node1
-soon 120 "!(*has no uplink*)" "that report ends too" on node2 pvecm doctor
+soon 120 "" "that report ends too" findings node2 uplink
 same "$(lab history --overlaps)" "" "the VM never ran twice"

@@ -82,7 +82,7 @@ ok "its undo returns that cluster, with quorum"
 kill_pvecm_at request leave --force 1 && on node2 qm create 200 --description only-copy
 ok "the only member's leave is killed, and it gets a VM"
 is "$(on node2 pvecm leave --force 1 2>&1)" "*would lose their configuration*" "the leave is then not completed"
-is "$(on node2 pvecm doctor)" "*'pvecm leave' was interrupted on node 'node2'*" "the doctor reports it"
+same "$(findings node2 interrupted-membership-change/leave node command)" "node2 pvecm leave" "the verdict reports it"
 unit node2 stop quorate-cfsd
 is "$(on node2 pvecm leave --force 1 2>&1)" "*cannot check that this node has no VMs*" "a stopped cfsd does not skip the check"
 unit node2 start quorate-cfsd
@@ -90,7 +90,7 @@ within 60 on node2 mv /etc/pve/qemu-server/200.conf /etc/pve/own
 kill_pvecm_at database leave --force 1 && on node2 sh -c 'rm /var/lib/pve-cluster/config.db*'
 ok "it is killed again, with its database set aside"
 is "$(on node2 pvecm leave --force 1 2>&1)" "*has left the cluster" "it is completed"
-isnt "$(on node2 pvecm doctor)" "*was interrupted*" "the doctor no longer reports it"
+same "$(findings node2 interrupted-membership-change)" "" "the verdict no longer reports it"
 on node2 grep -rqa only-copy /var/lib/pve-cluster/backup; ok "and that database is kept as a backup"
 
 # --- the node is used between the interruption and the command that ends it

@@ -8,7 +8,7 @@ lab_up 3
 key=$(on node1 cat /etc/pve/authkey.pub)
 add_entry 9 && within 60 runs_newest node2 &&
     on node2 sh -c 'sed -i "s/config_version: .*/config_version: 800/" /etc/corosync/corosync.conf && corosync-cfgtool -R' > /dev/null &&
-    within 60 lab_says "*given node 'node2' a higher*" on node1 pvecm doctor
+    within 60 lab_says "corosync-edited*" findings node1 corosync-edited node=node2
 ok "a node runs a local edit of corosync.conf" || exit
 is "$(add_entry 8 2>&1)" "*no node can join*node 'node2'*pvecm doctor*" "a join is refused, and names that node"
 is "$(on node2 pvecm delnode node9 --force 1 2>&1)" "*no node can be removed*pvecm doctor*" "that node refuses a removal, also by force"

@@ -23,7 +23,7 @@ is "$(run qm reset 100)" "*virtio0*is another disk now*exit [!0]*" "nor is it re
 is "$(run qm suspend 100 --todisk 1)" "*virtio0*is another disk now*exit [!0]*" "nor hibernated"
 soon 30 paused "the idle VM is paused" state 101
 is "$(run vzdump 101)" "*scsi1 (direct:lun2) is another disk now*exit [!0]*" "the other disk is not backed up as its own"
-soon 30 "*VM 101 is paused*scsi1 (direct:lun2) is another disk now*check both disks*" "the doctor says why" run pvecm doctor
+soon 30 "*scsi1 (direct:lun2) is another disk now*check both disks*" "the verdict says why" findings node1 vm-paused vmid=101 reason remedy
 is_untouched bbbb; ok "the other disk is untouched"
 
 value=$(counter)
@@ -54,7 +54,7 @@ refused="*is another disk now*exit [!0]*"
 within 60 create 101 && unmap 2 && map 2 dddd # the storage may still count as lost
 is "$(run qm start 101)" "$refused" "a stopped VM does not start on another disk"
 is "$(run qm clone 101 102 --full --storage local)" "$refused" "nor is that disk cloned"
-soon 10 "*VM 101 cannot start*qm disk accept 101 virtio0 3*" "the doctor prints the command that accepts it" run pvecm doctor
+soon 10 "*qm disk accept 101 virtio0 3*" "the verdict has the command that accepts it" findings node1 disk-fault/start vmid=101 reason remedy command
 n sed -i 's/^virtio0:/virtio0/' /etc/pve/qemu-server/101.conf && run qm set 101 --onboot 0 > /dev/null
 n sed -i 's/^virtio0 /virtio0: /' /etc/pve/qemu-server/101.conf
 is "$(run qm start 101)" "$refused" "a mistyped line does not make the cluster forget the disk"

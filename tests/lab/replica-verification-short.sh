@@ -22,7 +22,7 @@ same "$(on node2 cksum $image)" "$(on node1 cksum $image)" "the next run repairs
 is "$(on node2 sh -c 'tail -c +4194405 "${0%/*}"/*diverged* | head -c 1' $image)" "!" "what it has overwritten is kept"
 is "$(on node2 pvesr diverged list | tr -d '\n')" "!(*[{\"]*)" "its list has no JSON"
 is "$(on node2 pvesr diverged list)" "*kept as*diverged-100-*vm-100-disk-0*vm-100-diverged-*" "but a row for each volume"
-diverged_findings() { on node3 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "diverged-data") | .node'; }
+diverged_findings() { findings node3 diverged-data node; }
 soon 30 node2 "it is a finding" diverged_findings
 on node2 sh -c 'pvesr diverged export "$(pvesr diverged list | grep -om1 "diverged-100-[0-9]*")" /var/lib/vz/out && rm -r /var/lib/vz/out'
 soon 30 "" "until it is exported" diverged_findings
@@ -30,7 +30,7 @@ on node2 sh -c 'pvesr diverged list | grep -o "diverged-100-[0-9]*" | sort -u | 
 is "$(verify)" "*matches its source*exit 0" "and it matches again"
 
 on node1 sh -c 'cd /etc/pve && mkdir -p priv/operations && : > ha/branches/100 && echo {} | tee replica-verification/100-0 > priv/operations/999'
-is "$(on node1 pvecm doctor 2>&1)" "*branches/100 is damaged*operations/999 is damaged*100-0 is damaged*" "damaged records are reported"
+is "$(findings node1 damaged-record name)" "*branches/100?*operations/999?*100-0*" "damaged records are reported"
 on node1 rm /etc/pve/priv/operations/999 && within 120 on node1 pvesr run 100-0 && job_has node1 100-0 '."verify-state" == "failed"' &&
     verify > /dev/null && job_has node1 100-0 '."verify-state" == "ok"' && on node1 test -s /etc/pve/ha/branches/100
 ok "a run and a verification rewrite them"

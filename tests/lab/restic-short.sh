@@ -11,7 +11,7 @@ vault=/mnt/shared/vault
 
 is "$(run node1 pvesm add restic vault --repository $vault --password "$password" --prune-backups keep-last=1)" "exit 0" \
     "a storage is added" || exit
-is "$(n pvecm doctor 2>&1)" "*pvesm set vault --password-saved 1*" "the doctor asks for a copy of its password"
+same "$(findings node1 backup-password storage=vault command)" "pvesm set vault --password-saved 1" "the verdict asks for a copy of its password"
 guest_create_idle node1 100 --virtio0 shared:0.05,format=raw > /dev/null && disk=$(path_of node1 100 virtio0) &&
     fill node1 "$disk" raw && n qm start 100 > /dev/null
 is "$(run node1 vzdump 100 --storage vault)" "*has 4.0 MiB of data*exit 0" "a running VM is backed up"
@@ -85,7 +85,7 @@ n qemu-io -f raw -c "write -q -z $(sed -n 's/.*virtio0: bytes \([0-9]*\) .*/\1/p
     same_image node1 "$disk" raw "$(path_of node1 101 virtio0)" raw; ok "with zeros in just the range that the log names"
 
 # advice KIND: the command of the verdict's finding
-advice() { n pvecm verdict --all 1 --output-format json | jq -r --arg kind "$1" '.findings[] | select(.kind == $kind) | .command'; }
+advice() { findings node1 "$1" command; }
 follows() { soon 60 "?*" "$2" advice "$1" && is "$(run node1 sh -c "$(advice "$1")")" "$3" "  its command succeeds" && soon 60 "" "  and ends it" advice "$1"; }
 kept=$(archives node1 vault 100 | head -n 1)
 follows backup-damaged "a corrupt pack is a finding" "*removed the damaged backup '$first'*exit 0"

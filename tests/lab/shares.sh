@@ -21,11 +21,10 @@ on node1 bash -ec '
     > /dev/null && n qm create 712 --memory 32 --args "-S -fw_cfg opt/a,file=$nas/data -fw_cfg opt/b,file=$work/mount/data" &&
     n pvesh create /cluster/backup --id shares --vmid 710 --schedule yearly --script $nas/snippets/backup.sh
 ok "a directory storage lies on a share" || exit
-finding() { n pvecm doctor --output-format json | jq -r ".verdict.findings[] | select(.kind == \"$1\") | .command // .text"; }
 edit() { n sh -c 'echo "echo $1 >> /run/shares.log" >> "$0"' "$nas/snippets/$1.sh" "$2"; } # NAME WORD
 # approve OUTPUT: runs the command that a refusal prints
 approve() { n sh -c "$(grep -o -m 1 'pvesm approve [^ ]*' <<< "$1" || echo false)"; }
-same "$(finding storage-trusted)" "pvesm set nas --trusted 0" "the verdict shows a trusted share"
+same "$(findings node1 storage-trusted command)" "pvesm set nas --trusted 0" "the verdict shows a trusted share"
 
 # --- the conversion, as after an upgrade
 n sh -c 'echo "ide2: $0,media=cdrom" > /etc/pve/qemu-server/713.conf' $work/mount/data
@@ -34,7 +33,7 @@ n sh -c 'pvesm set nas --delete trusted && rm /etc/pve/priv/hookscripts.json && 
     within 60 on node1 test ! -e /etc/pve/priv/conversion
 ok "the storage is converted"
 is "$(n qm config 713; n qm destroy 713)" "*confine: 0*" "a VM with an image on a FUSE mount that only root may use is exempted"
-same "$(finding storage-trusted)" "" "without the mark, it is no finding"
+same "$(findings node1 storage-trusted command)" "" "without the mark, it is no finding"
 is "$(n pvesh get /cluster/log)" "*approved the link from*old.raw*" "the log lists what was approved"
 n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "the VM starts with its link"
 is "$(n cat /run/shares.log)" "*pre-start*before*" "and with its hook script as it was then"
@@ -54,7 +53,7 @@ n sh -c 'cat /run/vm.sh > "$0"; pvesm approve nas:snippets/vm.sh' $nas/snippets/
 
 n ln -sf $work/host/new.raw $nas/images/710/old.raw
 refusal=$(n qm start 710); is "$refusal" "*leads outside*" "a link with another target is refused"
-is "$(finding storage-links)" "*refuses*old.raw*" "and is a finding"
+is "$(findings node1 storage-links/refused name)" "*old.raw*" "and is a finding"
 is "$(n qm set 710 --scsi2 "local:0,import-from=$nas/images/710/old.raw")" "*leads outside*" "also as the source of an import"
 approve "$refusal" && n qm start 710 > /dev/null && n qm stop 710 > /dev/null; ok "it is followed after the printed command"
 n qemu-img rebase -u -F raw -b $work/host/old.raw $nas/images/710/backed.qcow2

@@ -5,7 +5,7 @@
 lab_up 1
 
 status() { on node1 pvesh get "/nodes/node1/storage/$1/status" --output-format json | jq -c '[.active, ."read-only"]'; }
-faults() { on node1 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "storage") | .text'; }
+faults() { findings node1 'storage|storage-medium' storage; }
 
 # A new storage is probed with a write at once, so these get their names only when they are read-only.
 # shellcheck disable=SC2016 # for the host
@@ -30,8 +30,8 @@ for id in library mixed; do
     vmid=$((vmid + 1))
 done
 is "$(on node1 qm start 102 2>&1)" "*[Rr]ead-only file system*" "a VM with a disk there does not start"
-is "$(faults)" "*'mixed'*" "the doctor reports the storage with that disk"
-isnt "$(faults)" "*'library'*" "but not the one with only templates"
+is "$(faults)" "*mixed*" "the verdict reports the storage with that disk"
+isnt "$(faults)" "*library*" "but not the one with only templates"
 
 on node1 umount -l /var/lib/vz/shelf
 soon 60 "" "the fault ends when it is writable" faults

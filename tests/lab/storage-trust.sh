@@ -44,7 +44,7 @@ n qm set 700 --scsi0 his:700/backed.qcow2 > /dev/null
 n qemu-img rebase -u -F raw -b /var/lib/quorate/private /mnt/shared/his/images/700/backed.qcow2
 is "$(n qm start 700)" "*backing file that is outside*" "an image that has come to name a file of the host is not opened"
 n qm set 700 --scsi0 hooks:700/link.raw > /dev/null; ok "root's storage keeps its link"
-is "$(n pvecm doctor)" "*'hooks'*follows links*/mnt/shared/roots/images/700/link.raw*" "and the doctor lists it"
+is "$(findings node1 storage-links/ storage=hooks name)" "*/mnt/shared/roots/images/700/link.raw*" "and the verdict lists it"
 is "$(sam PUT $vm/config scsi1=his:0.01,format=qcow2 ide2=his:cloudinit)" "* 200" "ordinary disks can be created on his storage"
 
 # --- the monitor

@@ -7,7 +7,6 @@ lab_up 1
 
 state=/var/lib/quorate database=/var/lib/pve-cluster/config.db
 put() { on node1 sh -c 'mkdir -p "${1%/*}" && printf %s "$2" > "$1"' sh "$@"; } # PATH TEXT
-doctor() { on node1 pvecm doctor 2>&1; }
 cluster() { on node1 sh -c 'sha256sum /etc/corosync/authkey /etc/corosync/corosync.conf /etc/pve/corosync.conf /etc/pve/qemu-server/*' 2>&1; }
 
 guest_create_idle node1 100 > /dev/null && on node1 qm start 100 && caught_up node1
@@ -24,9 +23,8 @@ old_record() { # STEP MEMBERS: with the files that a forced join keeps. The earl
 forced='"had-key":true,"had-conf":true,"had-corosync":true'
 for record in "files $forced" "database $forced,\"may-replace\":true" 'request "leaves":true'; do
     old_record "${record% *}" "${record#* }"
-    findings=$(doctor)
-    is "$findings" "*from before it was set up again*rm $state/join.json*" "the doctor reports an obsolete record: $record"
-    isnt "$findings" "*was interrupted*" "and advises neither an undo nor a leave"
+    same "$(findings node1 obsolete-membership-record command)" "rm $state/join.json" "the verdict reports an obsolete record: $record"
+    same "$(findings node1 interrupted-membership-change)" "" "and advises neither an undo nor a leave"
     is "$(on node1 pvecm add --abort 2>&1)" "*its configuration stays*" "an abort only ends the record"
     same "$(cluster)" "$before" "the cluster is unchanged"
 done
@@ -38,18 +36,18 @@ same "$(cluster)" "$before" "the cluster is unchanged"
 # --- damaged and newer records
 newer='{"format-version":99}'
 put $state/join.json '{"st' && put $state/twins/100.json "$newer"
-is "$(doctor)" "*join.json on node 'node1' is damaged*twins/100.json on node 'node1' was written by a newer release*Install*" \
-    "the doctor tells damaged from newer"
+is "$(findings node1 'damaged-record|newer-record' node=node1 kind name remedy)" "damaged-record *join.json *newer-record *twins/100.json *Install*" \
+    "the verdict tells damaged from newer"
 is "$(on node1 pvecm add --abort 2>&1)" "*join.json' is damaged*Remove the file*" "a damaged record is not taken for missing"
 put $state/join.json "$newer"
 is "$(on node1 pvecm add --abort 2>&1)" "*format version 99*" "a newer record is refused"
 same "$(on node1 cat $state/join.json)" "$newer" "and stays"
 put /etc/pve/priv/cluster-shutdown.json '{"st'
-is "$(doctor)" "*/etc/pve/priv/cluster-shutdown.json is damaged*Remove the file*" "the doctor also checks the records in /etc/pve"
+is "$(findings node1 damaged-record/ name=priv/cluster-shutdown.json remedy)" "Remove the file*" "the verdict also checks the records in /etc/pve"
 on node1 rm $state/join.json $state/twins/100.json /etc/pve/priv/cluster-shutdown.json
 put $state/presence.json "$newer" && put /etc/pve/replication.cfg '# with this file, quorate-cfsd records the members'
 during 3 on node1 grep -qF "$newer" $state/presence.json; ok "a newer record of the members stays"
-is "$(doctor)" "*presence.json on node 'node1' was written by a newer release*" "and is reported"
+is "$(findings node1 newer-record node=node1 name)" "*presence.json" "and is reported"
 on node1 rm $state/presence.json /etc/pve/replication.cfg
 
 # --- a newer database
