@@ -57,6 +57,8 @@ Join request OK, finishing setup locally
 stopping pve-cluster service
 waiting for quorum...OK
 successfully added node 'node2' to cluster." "a node joins by token, and says each step as known"
+link_findings() { on "$1" pvecm doctor --output-format json | jq -r '.findings[] | select(.check | test("^link(-down)?$")) | .text'; }
+same "$(link_findings node1 && link_findings node2)" "" "the doctor finds no fault in its links"
 is "$said" "*backup old database to '/var/lib/pve-cluster/backup/config-*" "its old database is kept"
 is "$(add_by_token node3 "$token")" "*unknown, used or expired*" "the token is good for one"
 on node2 test -e /etc/pve/before

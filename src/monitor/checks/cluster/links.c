@@ -1,5 +1,6 @@
 #include "cluster/corosync_conf.h"
 #include "monitor/checks/table.h"
+#include "notify/planned_work.h"
 
 static bool
 touches(const MonitorLink *link, const MonitorNode *node)
@@ -53,6 +54,22 @@ blame_nodes(Survey *survey, GPtrArray *down, const char *number)
     }
 }
 
+/* A member is reached over some link, so a report that shows none is from before its join or boot.
+ */
+static bool
+is_outdated(const Survey *survey, const GArray *links, const MonitorLink *link)
+{
+    for (guint i = 0; i < links->len; i++) {
+        const MonitorLink *other = &g_array_index(links, MonitorLink, i);
+
+        if (other->up && other->node == link->node && other->peer == link->peer) {
+            return false;
+        }
+    }
+    return planned_work_is_starting(survey->cfs, link->peer->name)
+           || planned_work_is_starting(survey->cfs, link->node->name);
+}
+
 static void
 check_link(Survey *survey, const GArray *links, int number)
 {
@@ -70,7 +87,7 @@ check_link(Survey *survey, const GArray *links, int number)
             flapping = link->node;
             FOUND(survey, FINDING_LINK_FLAPS, .node = flapping->name, .subject = name);
         }
-        if (!link->up && link->peer->online) {
+        if (!link->up && link->peer->online && !is_outdated(survey, links, link)) {
             g_ptr_array_add(down, (gpointer)link);
         }
     }

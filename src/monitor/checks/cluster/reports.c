@@ -1,6 +1,7 @@
 #include "base/node_condition.h"
 #include "ha/core/model/readiness.h"
 #include "monitor/checks/table.h"
+#include "notify/planned_work.h"
 
 constexpr int WAIT_MS = 2000;
 
@@ -78,6 +79,18 @@ add_unchecked(Survey *survey, FindingKind kind, const char *node)
               report_age_ms(survey->cfs, node, STATISTICS_KEY));
 }
 
+/* A node that has just joined or booted is in no report of the links yet. */
+static bool
+is_any_starting(const Survey *survey)
+{
+    MONITOR_EACH_NODE (survey->cluster, node) {
+        if (node->online && planned_work_is_starting(survey->cfs, node->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 check_reports(Survey *survey)
 {
@@ -98,7 +111,7 @@ check_reports(Survey *survey)
         if (is_unchecked(survey, "storage", node->name)) {
             add_unchecked(survey, FINDING_STALE_STORAGES, node->name);
         }
-        if (online > 1 && is_unchecked(survey, "link", node->name)) {
+        if (online > 1 && is_unchecked(survey, "link", node->name) && !is_any_starting(survey)) {
             add_unchecked(survey, FINDING_STALE_LINKS, node->name);
         }
     }
