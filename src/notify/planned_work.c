@@ -5,6 +5,11 @@
 #include "sys/clock.h"
 #include "sys/version.h"
 
+typedef struct {
+    PlannedWork work;
+    bool is_online;
+} NodeWork;
+
 bool
 planned_work_is_starting(CfsClient *cfs, const char *node)
 {
@@ -72,7 +77,7 @@ planned_work_read(CfsClient *cfs)
     g_autoptr(UpdateState) update = update_state_parse(update_text != nullptr ? update_text : "");
     g_autofree char *record_text = cfs_read(cfs, SHUTDOWN_RECORD_PATH, nullptr, nullptr, nullptr);
     g_autoptr(ShutdownRecord) record = shutdown_record_parse(record_text);
-    GHashTable *work = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
+    GHashTable *work = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 
     for (const GList *name = names; name != nullptr; name = name->next) {
         JsonObject *member = q_json_object(list, name->data);
@@ -84,8 +89,8 @@ planned_work_read(CfsClient *cfs)
         add_lrm_facts(&facts, cfs, name->data);
         add_update_facts(&facts, update, name->data);
         add_shutdown_facts(&facts, cfs, record, name->data);
-        g_hash_table_insert(work, g_strdup(name->data),
-                            GINT_TO_POINTER(planned_work_decide(&facts)));
+        NodeWork node = { planned_work_decide(&facts), facts.is_online };
+        g_hash_table_insert(work, g_strdup(name->data), g_memdup2(&node, sizeof node));
     }
     return work;
 }
@@ -93,5 +98,28 @@ planned_work_read(CfsClient *cfs)
 PlannedWork
 planned_work_on(GHashTable *work, const char *node)
 {
-    return node != nullptr ? GPOINTER_TO_INT(g_hash_table_lookup(work, node)) : PLANNED_NONE;
+    const NodeWork *found = g_hash_table_lookup(work, node);
+
+    return found != nullptr ? found->work : PLANNED_NONE;
+}
+
+bool
+planned_work_explains(GHashTable *work, const char *node, const char *other)
+{
+    g_autoptr(GList) names = g_hash_table_get_keys(work);
+    bool has_work = false;
+
+    for (const GList *name = names; name != nullptr; name = name->next) {
+        const NodeWork *found = g_hash_table_lookup(work, name->data);
+
+        if (node != nullptr && !g_str_equal(name->data, node)
+            && g_strcmp0(name->data, other) != 0) {
+            continue;
+        }
+        if (found->work == PLANNED_NONE && !found->is_online) {
+            return false;
+        }
+        has_work = has_work || found->work != PLANNED_NONE;
+    }
+    return has_work;
 }

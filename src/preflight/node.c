@@ -425,6 +425,9 @@ predict_evacuated_return(const Prediction *prediction, const HaConfig *config, c
     if (target != NULL && g_strcmp0(config->node, target) == 0)
         FINDING_ADD(prediction->consequences, FINDING_WILL_MIGRATE,
                     .vmid = ha_sid_vmid(config->sid), .node = target, .target = home);
+    else if (g_strcmp0(target, "") == 0 && prediction_runs_on(prediction, config->sid) == NULL)
+        FINDING_ADD(prediction->consequences, FINDING_WILL_START, .vmid = ha_sid_vmid(config->sid),
+                    .node = config->node);
 }
 
 void

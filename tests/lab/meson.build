@@ -29,6 +29,8 @@ foreach name, words : shared_labs
 endforeach
 test('replication-short', find_program('replication.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
   priority: 2, timeout: 900)
+test('planned-work-short', find_program('planned-work.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
+  priority: 2, timeout: 900)
 test('daemon-restarts-alone', find_program('daemon-restarts.sh'), args: [meson.project_build_root(), '1'], suite: 'lab-more',
   timeout: 900)
 test('key-rotation-members', find_program('key-rotation.sh'), args: [meson.project_build_root(), 'members'], suite: 'lab-more',
@@ -55,7 +57,7 @@ endforeach
 more_lab_tests = [
   'setup',
   'private-build', 'volume-claims',
-  'preflight',
+  'preflight', 'planned-work',
   'host-names', 'firewall-boot', 'firewall-flows',
   'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',

@@ -31,6 +31,7 @@ typedef struct {
     const char *fields;   /* (nullable): "NAME=TEMPLATE …", beside hostname and vmid */
     const char *severity; /* (nullable): of the notification, if not that of the finding */
     int quiet_s;          /* it ends only when it has been absent for so long */
+    bool awaits_work;     /* planned work on its node or target explains it: views/planned.h */
 } FindingAlert;
 
 typedef struct {

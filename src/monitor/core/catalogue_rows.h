@@ -9,12 +9,13 @@
 #define NEEDS_RUN FINDING_NEEDS_RUN
 #define PREDICTION FINDING_IS_PREDICTION
 #define ALLOWS_UPDATE FINDING_ALLOWS_UPDATE
+#define AWAITS_WORK .awaits_work = true
 
 /* clang-format off */
 
 /* ------------------------------------------------------------------ membership */
 
-#define NODE_DOWN_ALERT { "node-down", "node/{node}/down", "Node '{node}' is no longer down", NODE_DOWN_S }
+#define NODE_DOWN_ALERT { "node-down", "node/{node}/down", "Node '{node}' is no longer down", NODE_DOWN_S, AWAITS_WORK }
 
 ROW(NO_QUORUM, "quorum", FAULT, "Node '{node}' has no quorum: {reason}",
     "Bring the missing nodes back, or fix this node: pvecm status. If a majority is lost permanently: pvecm recover --lost NODES")
@@ -152,7 +153,7 @@ ROW(VM_IGNORED, "vm-unprotected/ignored", WARNING, "VM {vmid} would not restart 
 ROW(SINGLE_NODE, "single-node", WARNING, "No VM would restart " IF_FAILS ": it is the only node", "Create or join a cluster: pvecm setup",
     .flags = NEEDS_RUN | ALLOWS_UPDATE)
 ROW(NO_REDUNDANCY, "redundancy", WARNING, "The cluster cannot absorb the loss of one node", "For details, run: pvesh get /cluster/safety",
-    .alert = { "redundancy", "redundancy", "The cluster can absorb the loss of one node again", 5 * 60 })
+    .alert = { "redundancy", "redundancy", "The cluster can absorb the loss of one node again", 5 * 60, AWAITS_WORK })
 ROW(HA_PROBE, "ha-probe", WARNING, "HA may not notice if VM {vmid} hangs: no guest agent has responded to its probe",
     "Unless the guest is rebooting, install qemu-guest-agent in it, and start the VM with the option 'agent'. Or remove the probe.",
     "ha-manager set vm:{vmid} --delete probe")
@@ -168,10 +169,10 @@ ROW(REPLICA_UNUSABLE, "replication/unusable", WARNING, "Replication job {job} ha
     "'pvesr copies {vmid}' lists the VM's other copies.")
 /* Operations on a VM leave sync for some seconds. */
 ROW(REPLICA_NOT_IN_SYNC, "replica-sync", WARNING, "VM {vmid} would lose writes in a failover: its replica is not in sync", JOB_STATUS,
-    .alert = { "replica-sync", "replica/{vmid}/sync", "The replica of VM {vmid} is in sync, or no longer synchronous", OUT_OF_SYNC_S, "job-id={job}" })
+    .alert = { "replica-sync", "replica/{vmid}/sync", "The replica of VM {vmid} is in sync, or no longer synchronous", OUT_OF_SYNC_S, "job-id={job}", AWAITS_WORK })
 ROW(REPLICA_TOO_OLD, "replica-age", WARNING, "VM {vmid} would lose more than max-loss allows in a failover: its newest replica is {age} old",
     "HA does not recover it from that replica without confirmation. Shorten the job's schedule. " JOB_STATUS,
-    .alert = { "replica-age", "replica/{vmid}/", "The replica of VM {vmid} is no longer too old", 0, "job-id={job}" })
+    .alert = { "replica-age", "replica/{vmid}/", "The replica of VM {vmid} is no longer too old", 0, "job-id={job}", AWAITS_WORK })
 ROW(REPLICATION_DISABLED, "replication-disabled", WARNING,
     "VM {vmid} is not replicated to {target}: job {job} is disabled[, and the replica is {age} old]",
     .command = "pvesr enable {job}", .flags = ALLOWS_UPDATE)
@@ -259,7 +260,7 @@ ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification
 #define CONDITION "Node '{node}': {reason}"
 #define CONDITION_ENDED "The condition {kind}[ {subject}] of node '{node}' has ended"
 #define CONDITION_ALERT(key, ...) { "node-condition", key, CONDITION_ENDED, .fields = "condition={kind} subject={subject}", __VA_ARGS__ }
-#define CONDITION_AFTER(seconds) CONDITION_ALERT("node/{node}/condition/{kind}/[{subject}]", .after_s = seconds)
+#define CONDITION_AFTER(seconds, ...) CONDITION_ALERT("node/{node}/condition/{kind}/[{subject}]", .after_s = seconds, __VA_ARGS__)
 #define CANNOT_WRITE_REMEDY \
     "Free space on the node's system disk, or migrate its VMs away and repair the disk. The kernel log (dmesg) shows disk errors."
 #define STORAGE_SPACE_REMEDY "Remove unused volumes or snapshots, move disks to another storage, or enlarge the storage."
@@ -277,8 +278,8 @@ ROW(SHARED_STORAGE_SPACE, "storage-space/shared", WARNING, "Seen from node '{nod
     .alert = CONDITION_ALERT("node//condition/{kind}/{subject}", .after_s = 10))
 ROW(CLOCK, "clock", FAULT, CONDITION, "Check the node's time service: chronyc tracking, or timedatectl.", .alert = CONDITION_AFTER(30))
 ROW(LINK_FAULTY, "link", FAULT, CONDITION, "Check the link's cable, switch port and MTU. For all links, run: pvesh get /cluster/links",
-    .alert = CONDITION_AFTER(10))
-ROW(UPLINK, "uplink", FAULT, CONDITION, "Check the cable and the switch port of the bridge's ports.", .alert = CONDITION_AFTER(10))
+    .alert = CONDITION_AFTER(10, AWAITS_WORK))
+ROW(UPLINK, "uplink", FAULT, CONDITION, "Check the cable and the switch port of the bridge's ports.", .alert = CONDITION_AFTER(10, AWAITS_WORK))
 ROW(PORT, "port", FAULT, CONDITION, "Bring the bridge up with ifup. quorate-netd then restores the port: see systemctl status quorate-netd.",
     .alert = CONDITION_AFTER(10))
 ROW(ZFS_DEGRADED, "zfs-degraded", FAULT, CONDITION, "Find the failed disk with zpool status, and replace it with zpool replace.",
@@ -310,7 +311,7 @@ ROW(JOB_LATE, "job-late", WARNING, "The background job '{name}' of {daemon} on n
 
 /* ------------------------------------------------------------------ storages */
 
-#define OFFLINE_ALERT { "storage", "storage/{node}/{storage}", "Storage '{storage}' is no longer offline on node '{node}'", STORAGE_LOST_S, "storage={storage} medium={cause}" }
+#define OFFLINE_ALERT { "storage", "storage/{node}/{storage}", "Storage '{storage}' is no longer offline on node '{node}'", STORAGE_LOST_S, "storage={storage} medium={cause}", AWAITS_WORK }
 #define SAME_SHARE "[{cause=mixed}Mount the same share on all its nodes, or limit it to those that have the share: pvesm set {storage} --nodes NODES]"
 #define NOT_SHARED "Storage '{storage}' is marked as shared, but nodes '{name}' and '{subject}' each have their own"
 
@@ -333,11 +334,11 @@ ROW(STORAGE_IS_SHARED, "storage-is-shared", WARNING,
 /* ------------------------------------------------------------------ the network */
 
 #define LINK_REMEDY "Check its cable and switch port. For all links, run: pvesh get /cluster/links"
-#define LINK_ALERT(after_s) { "link", "link/{node}/{subject}", "Corosync link {subject} of node '{node}' works again", after_s, "link={subject}", WARNING }
+#define LINK_ALERT(after_s, ...) { "link", "link/{node}/{subject}", "Corosync link {subject} of node '{node}' works again", after_s, "link={subject}", WARNING, __VA_ARGS__ }
 #define BLOCKED "The firewall blocks {name}[{cause=probe}, so HA does not notice if the VM hangs]: a new connection {subject} is stopped by {rule}"
 
 ROW(LINK_DOWN, "link-down", FAULT, "Corosync link {subject} of node '{node}' is down", "It does not reach {nodes}. " LINK_REMEDY,
-    .alert = LINK_ALERT(LINK_DOWN_S))
+    .alert = LINK_ALERT(LINK_DOWN_S, AWAITS_WORK))
 ROW(LINK_FLAPS, "link-down/flapping", FAULT, "Corosync link {subject} of node '{node}' is flapping", LINK_REMEDY, .alert = LINK_ALERT(0))
 /* A further node depends on the link too. */
 ROW(SINGLE_LINK, "single-link", WARNING, "All HA VMs would be interrupted if one network fails: Corosync has only one link",
@@ -531,5 +532,6 @@ CONSEQUENCE(OVERCOMMIT,         "node-overcommitted",  WARNING, "The VMs on {nod
 CONSEQUENCE(RISK_QUORUM,        "quorum-at-risk",      INFO,    "The cluster would lose quorum if {or nodes} fails", PUBLIC)
 CONSEQUENCE(LACK_FACTS,         "stale-facts",         INFO,    "Some facts are missing or stale")
 CONSEQUENCE(MIGRATE,            "vm-migrates",         INFO,    "VM {vmid} will migrate from {node}[ to {target}]")
+CONSEQUENCE(START,              "vm-starts",           INFO,    "VM {vmid} will start again on {node}")
 
 /* clang-format on */

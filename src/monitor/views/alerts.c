@@ -2,6 +2,7 @@
 #include <string.h>
 #include "activity/absence.h"
 #include "monitor/core/sentence.h"
+#include "monitor/views/planned.h"
 
 static void
 set_fields(NotifyEvent *event, const char *templates, JsonObject *finding)
@@ -44,6 +45,7 @@ alerts_of(const Survey *survey)
 {
     NotifyFindings *alerts = notify_findings_new();
 
+    planned_mark(survey);
     for (guint i = 0; i < survey->unknown->len; i++) {
         notify_findings_unknown(alerts, survey->unknown->pdata[i]);
     }

@@ -72,8 +72,7 @@ is_planned(CfsClient *cfs, const ReplicationJob *job)
 {
     g_autoptr(GHashTable) work = planned_work_read(cfs);
 
-    return planned_work_on(work, job->target) != PLANNED_NONE
-           || planned_work_on(work, cfs_client_node(cfs)) != PLANNED_NONE;
+    return planned_work_explains(work, cfs_client_node(cfs), job->target);
 }
 
 static bool

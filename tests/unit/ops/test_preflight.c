@@ -354,6 +354,11 @@ test_maintenance_end(void)
               "VM 103 will migrate from node2 to node1\n");
     predict_maintenance_end(&f.prediction, "node3", NULL);
     check(&f, "");
+
+    g_autoptr(JsonObject) shut_down = q_json_with_string("104", "");
+    g_clear_pointer(&cluster_config(f.world, "vm:104")->run, ha_run_free);
+    predict_maintenance_end(&f.prediction, "node2", shut_down);
+    check(&f, "VM 104 will start again on node2\n");
 }
 
 static void

@@ -289,7 +289,7 @@ function Result({ of: prediction, isCurrent, command }: { of: Prediction; isCurr
                         { key: 'node', title: t('Node'), value: (row) => row.node },
                         {
                             key: 'services',
-                            title: t('VMs under HA'),
+                            title: t('VMs'),
                             width: '10rem',
                             numeric: true,
                             value: (row) => row.services_after ?? 0,

@@ -613,6 +613,7 @@ export const deFindings: Record<string, Wording> = {
     'quorum-at-risk/preflight': will('Der Cluster würde das Quorum verlieren, wenn {or nodes} ausfällt'),
     'stale-facts/preflight': will('Einige Angaben fehlen oder sind veraltet'),
     'vm-migrates/preflight': will('VM {vmid} migriert von {node} [nach {target}|auf einen anderen Knoten]'),
+    'vm-starts/preflight': will('VM {vmid} startet wieder auf {node}'),
 };
 
 const WHY_DOWN = {

@@ -904,7 +904,6 @@ export const de: Record<string, string> = {
     To: 'Nach',
     nowhere: 'nirgends',
     'Nodes afterwards': 'Knoten danach',
-    'VMs under HA': 'VMs unter HA',
     'Memory assigned': 'Zugewiesener Arbeitsspeicher',
     'The same on the command line:': 'Dasselbe auf der Befehlszeile:',
     'A prediction from the current state: nothing is changed.':
