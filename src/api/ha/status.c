@@ -14,6 +14,7 @@
 #include "ha/core/model/env.h"
 #include "ha/core/model/status_groups.h"
 #include "ha/world/mirror.h"
+#include "monitor/core/finding.h"
 #include "sys/clock.h"
 
 /* What is on record of a guest. One that no lease guards is not recovered when its node is lost. */
@@ -505,10 +506,9 @@ add_admission(View *view, JsonArray *rows)
         return;
     }
     g_autoptr(JsonObject) answer = ha_admission_now(&error);
-    g_autofree char *text =
-        answer != NULL
-            ? g_strdup(q_json_string(answer, "summary", ""))
-            : g_strdup_printf("It is unknown whether a failover would work: %s", error->message);
+    g_autoptr(JsonObject) unknown =
+        answer == NULL ? FINDING_NEW(FINDING_FAILOVER_UNKNOWN, .reason = error->message) : NULL;
+    const char *text = q_json_string(answer ?: unknown, answer != NULL ? "summary" : "text", "");
     json_object_set_string_member(new_row(rows, "admission", "admission", view->call->node),
                                   "status", text);
 }
