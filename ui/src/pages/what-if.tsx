@@ -9,7 +9,7 @@ import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { said, t } from '../words/words.ts';
+import { reasonOf, said, t } from '../words/words.ts';
 
 interface Move {
     sid: string;
@@ -211,7 +211,7 @@ function Result({ of: prediction, isCurrent, command }: { of: Prediction; isCurr
             from: one.node,
             to: t('nowhere'),
             shape: 'error',
-            text: said(one.statement.reason ?? one.why),
+            text: reasonOf(one.statement) ?? said(one.why),
             'in-sync': undefined,
             replica: one.replica,
             loss: one.loss,
@@ -224,7 +224,7 @@ function Result({ of: prediction, isCurrent, command }: { of: Prediction; isCurr
                 from: node,
                 to: t(where),
                 shape,
-                text: why ? t(why) : said(statement?.reason ?? reason ?? ''),
+                text: why ? t(why) : ((statement && reasonOf(statement)) ?? said(reason ?? '')),
                 'in-sync': undefined,
                 replica: undefined,
                 loss: undefined,
