@@ -18,6 +18,7 @@ enum {
     TOKEN_HOURS = 4,
     LEFTOVER_WAIT_S = 180,
     WATCHDOG_WAIT_S = 15,
+    STATISTICS_WAIT_S = 15,
     POLL_MS = 1000
 };
 
@@ -183,6 +184,22 @@ wait_for_watchdog(Setup *setup)
     }
 }
 
+/* After a join, the doctor knows this node's links and storages only from their next sample. */
+static void
+wait_for_statistics(Setup *setup)
+{
+    CfsClient *cfs = ops_cfs(setup->ops, NULL);
+    QWait wait = q_wait_begin(STATISTICS_WAIT_S * 1000, POLL_MS);
+
+    while (cfs != NULL) {
+        g_autofree char *sample = cfs_status_get(cfs, setup->ops->node, "node-capacity", NULL);
+
+        if ((sample != NULL && *sample != '\0') || !q_wait_pause(&wait, NULL)) {
+            return;
+        }
+    }
+}
+
 static bool
 run_plan(Setup *setup, GError **error)
 {
@@ -193,6 +210,7 @@ run_plan(Setup *setup, GError **error)
     /* The network change may close the SSH session. */
     signal(SIGHUP, SIG_IGN);
     signal(SIGPIPE, SIG_IGN);
+    bool joins = setup->options.join != NULL && setup->plan->steps[SETUP_STEP_CLUSTER] != NULL;
     setup->options.wipe = setup->plan->steps[SETUP_STEP_WIPE] != NULL; /* only if confirmed */
     for (SetupStep step = 0; step < SETUP_STEPS; step++) {
         bool changes_facts = step == SETUP_STEP_BRIDGE || step == SETUP_STEP_CLUSTER
@@ -213,6 +231,9 @@ run_plan(Setup *setup, GError **error)
     }
     if (adds_watchdog) {
         wait_for_watchdog(setup);
+    }
+    if (joins) {
+        wait_for_statistics(setup);
     }
     return true;
 }
