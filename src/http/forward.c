@@ -13,6 +13,7 @@
 #include "http/apid.h"
 #include "http/certificate.h"
 #include "http/form.h"
+#include "http/head.h"
 #include "http/seen.h"
 #include "http/upgrade.h"
 #include "sys/clock.h"
@@ -234,23 +235,15 @@ start_tls(GSocketConnection *connection, const char *own_node, const char *node,
 
 /* ------------------------------------------------------------------ the request */
 
-static void
-put_header(GString *out, const char *name, const char *value)
-{
-    if (value != NULL && strpbrk(value, "\r\n") == NULL) {
-        g_string_append_printf(out, "%s: %s\r\n", name, value);
-    }
-}
-
 static bool
 put_who(GString *out, const ApiSession *session, const char *node, JsonObject *member, ApiVerb verb,
         const char *path, GError **error)
 {
-    put_header(out, "PVEDisableProxy", "true");
-    put_header(out, "PVEClientIP", session->client);
-    put_header(out, "Cookie", session->cookie);
-    put_header(out, "CSRFPreventionToken", session->csrf);
-    put_header(out, "Authorization", session->authorization);
+    http_put_header(out, "PVEDisableProxy", "true");
+    http_put_header(out, "PVEClientIP", session->client);
+    http_put_header(out, "Cookie", session->cookie);
+    http_put_header(out, "CSRFPreventionToken", session->csrf);
+    http_put_header(out, "Authorization", session->authorization);
     if (session->cookie != NULL || session->authorization != NULL) {
         return true;
     }
@@ -262,7 +255,7 @@ put_who(GString *out, const ApiSession *session, const char *node, JsonObject *m
     }
     g_string_append_printf(out, "Authorization: PVENODE=%s\r\n", ticket);
     if (g_strcmp0(session->user, ACCESS_ROOT) != 0) {
-        put_header(out, HTTP_FOR_HEADER, session->user);
+        http_put_header(out, HTTP_FOR_HEADER, session->user);
     }
     return true;
 }

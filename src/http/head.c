@@ -283,3 +283,11 @@ http_head_parse(const char *text, size_t length, GError **error)
     judge_connection(head);
     return g_steal_pointer(&head);
 }
+
+void
+http_put_header(GString *out, const char *name, const char *value)
+{
+    if (value != NULL && strpbrk(value, "\r\n") == NULL) {
+        g_string_append_printf(out, "%s: %s\r\n", name, value);
+    }
+}

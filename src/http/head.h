@@ -41,3 +41,6 @@ void http_head_free(HttpHead *head);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HttpHead, http_head_free)
 
 const char *http_head_get(const HttpHead *head, const char *name); /* any case; NULL: not there */
+
+/** http_put_header: appends a line, unless @value is NULL or has a line break. */
+void http_put_header(GString *out, const char *name, const char *value);

@@ -17,6 +17,7 @@
 #include "http/credentials.h"
 #include "http/files.h"
 #include "http/form.h"
+#include "http/head.h"
 #include "http/seen.h"
 #include "http/server.h"
 #include "http/settings.h"
@@ -239,14 +240,6 @@ on_answer(HttpUpstreamAnswer *answer, gpointer data)
 
 /* ------------------------------------------------------------------ to apid */
 
-static void
-put_header(GString *head, const char *name, const char *value)
-{
-    if (value != NULL && strpbrk(value, "\r\n") == NULL) {
-        g_string_append_printf(head, "%s: %s\r\n", name, value);
-    }
-}
-
 /* (transfer full): whom apid slows down after failed logins, and names in its audit log. */
 static char *
 client_address(const Relay *relay)
@@ -281,17 +274,17 @@ request_head(const Relay *relay, size_t body_length)
     g_string_append_printf(head, "%s %s%s%s HTTP/1.1\r\nContent-Length: %zu\r\n",
                            http_request_verb(request), http_request_path(request),
                            *query != '\0' ? "?" : "", query, body_length);
-    put_header(head, HTTP_USER_HEADER, relay->user);
-    put_header(head, HTTP_CLIENT_HEADER, client);
-    put_header(head, HTTP_NODE_HEADER, relay->member);
-    put_header(head, HTTP_REJECT_HEADER, relay->reject);
-    put_header(head, HTTP_FORWARDED_HEADER, relay->forwarded ? "1" : NULL);
+    http_put_header(head, HTTP_USER_HEADER, relay->user);
+    http_put_header(head, HTTP_CLIENT_HEADER, client);
+    http_put_header(head, HTTP_NODE_HEADER, relay->member);
+    http_put_header(head, HTTP_REJECT_HEADER, relay->reject);
+    http_put_header(head, HTTP_FORWARDED_HEADER, relay->forwarded ? "1" : NULL);
     for (size_t i = 0; i < G_N_ELEMENTS(passed); i++) {
-        put_header(head, passed[i], http_request_header(request, passed[i]));
+        http_put_header(head, passed[i], http_request_header(request, passed[i]));
     }
-    put_header(head, TUNNEL_BYPASS_HEADER, http_request_header(request, TUNNEL_BYPASS_HEADER));
+    http_put_header(head, TUNNEL_BYPASS_HEADER, http_request_header(request, TUNNEL_BYPASS_HEADER));
     if (!relay->proxy->settings->no_compression) {
-        put_header(head, "Accept-Encoding", http_request_header(request, "Accept-Encoding"));
+        http_put_header(head, "Accept-Encoding", http_request_header(request, "Accept-Encoding"));
     }
     g_string_append(head, "\r\n");
     return head;

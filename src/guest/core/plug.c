@@ -306,25 +306,12 @@ plan_additions(Plan *plan, GArray *before, GArray *after)
     }
 }
 
-static const GuestPort *
-find_port(const GuestCommand *command, const char *id)
-{
-    for (guint i = 0; i < command->ports->len; i++) {
-        const GuestPort *port = command->ports->pdata[i];
-
-        if (strcmp(port->id, id) == 0) {
-            return port;
-        }
-    }
-    return NULL;
-}
-
 static void
 plan_ports(Plan *plan, const GuestCommand *before, const GuestCommand *after)
 {
     for (guint i = 0; i < after->ports->len; i++) {
         const GuestPort *port = after->ports->pdata[i];
-        const GuestPort *was = find_port(before, port->id);
+        const GuestPort *was = guest_plug_port(before, port->id);
 
         if (was == NULL) {
             continue;
@@ -547,4 +534,17 @@ guest_plug_type_device(JsonObject *arguments, JsonArray *properties)
             json_object_set_int_member(arguments, name, number);
         }
     }
+}
+
+const GuestPort *
+guest_plug_port(const GuestCommand *command, const char *id)
+{
+    for (guint i = 0; i < command->ports->len; i++) {
+        const GuestPort *port = command->ports->pdata[i];
+
+        if (strcmp(port->id, id) == 0) {
+            return port;
+        }
+    }
+    return NULL;
 }

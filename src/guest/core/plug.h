@@ -56,3 +56,6 @@ JsonObject *guest_plug_arguments(const GuestPlugStep *step);
 /** guest_plug_type_device: gives the values of a device's @arguments the types that QEMU requires
  *  from version 9.2 on. @properties: its response to device-list-properties. */
 void guest_plug_type_device(JsonObject *arguments, JsonArray *properties);
+
+/** guest_plug_port: the port of @command with that @id, or NULL */
+const GuestPort *guest_plug_port(const GuestCommand *command, const char *id);

@@ -135,19 +135,6 @@ remove_part(Plug *plug, const GuestPlugStep *step, GError **error)
            || (g_propagate_error(error, g_steal_pointer(&failed)), false);
 }
 
-static const GuestPort *
-port_of(const GuestCommand *command, const char *id)
-{
-    for (guint i = 0; i < command->ports->len; i++) {
-        const GuestPort *port = command->ports->pdata[i];
-
-        if (strcmp(port->id, id) == 0) {
-            return port;
-        }
-    }
-    return NULL;
-}
-
 /* An unknown driver has no properties; device_add then reports it. */
 static JsonObject *
 arguments_of(Plug *plug, const GuestPlugStep *step)
@@ -175,7 +162,8 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
                      { "-blockdev", "blockdev-add" },
                      { "-object", "object-add" },
                      { "-netdev", "netdev_add" } };
-    const GuestPort *port = strcmp(step->option, "-netdev") == 0 ? port_of(after, step->id) : NULL;
+    const GuestPort *port =
+        strcmp(step->option, "-netdev") == 0 ? guest_plug_port(after, step->id) : NULL;
 
     if (port != NULL && !guest_port_make(plug->call, port, error)) {
         return false;
@@ -257,9 +245,10 @@ take_step(Plug *plug, const GuestCommand *before, const GuestCommand *after,
     case GUEST_PLUG_LIMITS:
         return set_limits(plug, step, error);
     case GUEST_PLUG_PORT:
-        return change_port(plug, port_of(before, step->id), port_of(after, step->id), error);
+        return change_port(plug, guest_plug_port(before, step->id),
+                           guest_plug_port(after, step->id), error);
     case GUEST_PLUG_RATE:
-        return guest_port_change(plug->call, port_of(after, step->id), true, error);
+        return guest_port_change(plug->call, guest_plug_port(after, step->id), true, error);
     case GUEST_PLUG_FREE_BOOT_INDEX:
         return set_boot_index(plug, step->id, "-1", error);
     case GUEST_PLUG_BOOT_INDEX:

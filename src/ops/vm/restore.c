@@ -29,7 +29,7 @@
 #include "sys/clock.h"
 #include "sys/stop.h"
 
-enum { LOCK_WAIT_MS = 10000, REPLICATION_WAIT_MS = 20000, SIZE_UNIT_BYTES = 4096 };
+enum { LOCK_WAIT_MS = 10000, SIZE_UNIT_BYTES = 4096 };
 
 typedef struct {
     Ops *ops;

@@ -35,16 +35,6 @@ any_fault(const Fast *fast, const FastFault *kinds, size_t count)
     return false;
 }
 
-static Host *
-host_named(Fast *fast, const char *name)
-{
-    for (guint i = 0; i < fast->count; i++) {
-        if (g_strcmp0(fast->hosts[i]->name, name) == 0)
-            return fast->hosts[i];
-    }
-    return NULL;
-}
-
 static bool
 is_up(const Host *host)
 {
@@ -136,13 +126,13 @@ may_need_command(Fast *fast, const HaConfig *config)
     const HaRun *run = config->run;
 
     if (run != NULL && ha_generation_none(run->guard) && !run->stated_dead
-        && !is_up(host_named(fast, run->node)))
+        && !is_up(host_find(fast, run->node)))
         return true; /* the proof of its stop is lost */
     if (service != NULL && service->state == HA_STATE_ERROR)
         return any_fault(fast, failures, G_N_ELEMENTS(failures));
     if (!has_node(fast, config, true))
         return true;
-    if (is_up(host_named(fast, config->node)))
+    if (is_up(host_find(fast, config->node)))
         return false;
     /* Its newest writes are lost, or the administrator has asked it to wait for its node. */
     return config->copies != NULL
@@ -234,7 +224,7 @@ unfinished_work(Fast *fast)
         HaState state = services[i]->state;
 
         if (state == HA_STATE_MIGRATE || state == HA_STATE_RELOCATE || state == HA_STATE_FENCE
-            || (state == HA_STATE_FREEZE && is_up(host_named(fast, services[i]->node))))
+            || (state == HA_STATE_FREEZE && is_up(host_find(fast, services[i]->node))))
             return g_strdup_printf("state %s of %s", ha_state_name(state), services[i]->sid);
     }
     return status->disarm_mode != NULL ? g_strdup("the disarm") : NULL;

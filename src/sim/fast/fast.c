@@ -449,3 +449,13 @@ fast_result_clear(FastResult *result)
     g_clear_pointer(&result->violation, g_free);
     g_clear_pointer(&result->failovers, g_array_unref);
 }
+
+Host *
+host_find(Fast *fast, const char *name)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        if (g_strcmp0(fast->hosts[i]->name, name) == 0)
+            return fast->hosts[i];
+    }
+    return NULL;
+}

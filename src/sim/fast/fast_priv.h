@@ -500,6 +500,7 @@ void begin_file(Fast *fast, Host *host, const FaultPlan *plan);
 void end_file(Fast *fast, Host *host, const FaultPlan *plan);
 
 /* host.c */
+Host *host_find(Fast *fast, const char *name); /* or NULL */
 HaTime host_now(const Host *host);
 int64_t host_mono(const Host *host);
 void host_set_rates(Host *host, double raw_rate, double boot_rate);

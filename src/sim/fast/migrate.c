@@ -24,16 +24,6 @@ find_start(Fast *fast, const char *start_id)
     return NULL;
 }
 
-static Host *
-find_host(Fast *fast, const char *name)
-{
-    for (guint i = 0; i < fast->count; i++) {
-        if (g_strcmp0(fast->hosts[i]->name, name) == 0)
-            return fast->hosts[i];
-    }
-    return NULL;
-}
-
 static bool
 linked(Fast *fast, const Host *a, const Host *b)
 {
@@ -161,7 +151,7 @@ goes_well(Task *task, Qemu **source, Qemu **target)
     *source = find_start(fast, task->move->start_id);
     *target = find_start(fast, task->move->target_start);
     return *source != NULL && *target != NULL && !(*source)->frozen && !(*target)->frozen
-           && linked(fast, task->host, find_host(fast, task->move->target));
+           && linked(fast, task->host, host_find(fast, task->move->target));
 }
 
 /* All is there: both tasks are told. */
@@ -220,7 +210,7 @@ static void
 open_target(Task *task)
 {
     Fast *fast = task->host->fast;
-    Host *host = find_host(fast, task->move->target);
+    Host *host = host_find(fast, task->move->target);
     g_autofree char *gate = ha_generation_text(task->move->generation);
 
     if (!linked(fast, task->host, host) || !g_hash_table_contains(host->gates, gate)
@@ -263,7 +253,7 @@ prepare(Task *task)
         host->visible != NULL ? g_hash_table_lookup(host->visible->world.leases, name) : NULL;
     const Qemu *source = guest_find(host, task->sid);
 
-    if (source == NULL || !source->continued || find_host(fast, task->target) == NULL) {
+    if (source == NULL || !source->continued || host_find(fast, task->target) == NULL) {
         task_end(task, HA_RC_ERROR);
         return;
     }
@@ -278,7 +268,7 @@ prepare(Task *task)
     Move *move = fast_keep(fast, g_new0(Move, 1), g_free);
     move->sid = fast_keep(fast, g_strdup(task->sid), g_free);
     move->source = host->name;
-    move->target = find_host(fast, task->target)->name;
+    move->target = host_find(fast, task->target)->name;
     move->boot = fast_keep(fast, g_strdup(lease->boot), g_free);
     move->generation = lease->generation;
     move->start_id = fast_keep(fast, g_strdup(source->start_id), g_free);

@@ -27,16 +27,6 @@ run_free(gpointer data)
     g_free(run);
 }
 
-static Host *
-find_host(Fast *fast, const char *name)
-{
-    for (guint i = 0; i < fast->count; i++) {
-        if (g_str_equal(fast->hosts[i]->name, name))
-            return fast->hosts[i];
-    }
-    return NULL;
-}
-
 /* A run whose agent could still switch @host off. */
 const PowerRun *
 power_lives(Fast *fast, const Host *host)
@@ -150,7 +140,7 @@ begin(Host *host, const HaPowerRun *wanted)
 
     *run = (PowerRun){ host,
                        host->boots,
-                       find_host(fast, wanted->node),
+                       host_find(fast, wanted->node),
                        g_strdup(wanted->boot),
                        host->procs[PROC_CRMD].life,
                        wanted->id,

@@ -161,21 +161,11 @@ host_command(Fast *fast, Host *host, char **words)
 
 /* ------------------------------------------------------------------ files */
 
-static Host *
-find_host(Fast *fast, const char *name)
-{
-    for (guint i = 0; i < fast->count; i++) {
-        if (g_strcmp0(fast->hosts[i]->name, name) == 0)
-            return fast->hosts[i];
-    }
-    return NULL;
-}
-
 /* By hand is what it says: the guest is ended where it is, and started at its new place. */
 static void
 move_by_hand(Fast *fast, HaConfig *config, const char *from)
 {
-    Host *source = find_host(fast, from);
+    Host *source = host_find(fast, from);
     Qemu *qemu = source != NULL ? guest_find(source, config->sid) : NULL;
 
     if (qemu == NULL)
@@ -229,7 +219,7 @@ static void
 start_there(Fast *fast, char **words)
 {
     bool moved = g_str_equal(words[2], "manual-migrate");
-    Host *host = moved || command_adds_running(words) ? find_host(fast, words[3]) : NULL;
+    Host *host = moved || command_adds_running(words) ? host_find(fast, words[3]) : NULL;
 
     if (host != NULL)
         guest_start_by_hand(host, words[1]);
@@ -294,7 +284,7 @@ carry_out(Fast *fast, char **batch, int64_t *wait_ms, int64_t *losses)
     guint count = g_strv_length(words);
 
     fast_trace(fast, "cmdlist", event);
-    Host *host = count > 1 ? find_host(fast, words[1]) : NULL;
+    Host *host = count > 1 ? host_find(fast, words[1]) : NULL;
     if (count == 2 && g_str_equal(words[0], "delay"))
         *wait_ms += g_ascii_strtoll(words[1], NULL, 10) * 1000;
     else if (count > 1 && g_str_equal(words[0], "skip-round"))

@@ -4,19 +4,11 @@
 #include "storage/volume/deletion_gate.h"
 #include "storage/zfs/zfspool_priv.h"
 
-/* @id: (out) (transfer full) */
-static Storage *
-find_storage(StorageSet *set, const char *volid, VolumeId **id, GError **error)
-{
-    *id = volume_id_parse(volid, error);
-    return *id != NULL ? storage_get(set, volume_id_storage(*id), error) : NULL;
-}
-
 bool
 storage_can_fork(StorageSet *set, const char *volid)
 {
     g_autoptr(VolumeId) id = NULL;
-    const Storage *storage = find_storage(set, volid, &id, NULL);
+    const Storage *storage = storage_of_volume(set, volid, &id, NULL);
 
     return storage != NULL && storage_plugin(storage)->fork != NULL;
 }
@@ -26,7 +18,7 @@ storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snap
              const char *to, GError **error)
 {
     g_autoptr(VolumeId) source = NULL, target = volume_id_parse(to, error);
-    Storage *storage = target != NULL ? find_storage(set, from, &source, error) : NULL;
+    Storage *storage = target != NULL ? storage_of_volume(set, from, &source, error) : NULL;
 
     if (storage == NULL || !storage_activate(storage, error)) {
         return false;
@@ -45,7 +37,7 @@ bool
 storage_fork_shrink(StorageSet *set, const char *volid, uint64_t size_bytes, GError **error)
 {
     g_autoptr(VolumeId) id = NULL;
-    const Storage *storage = find_storage(set, volid, &id, error);
+    const Storage *storage = storage_of_volume(set, volid, &id, error);
 
     if (storage == NULL || !deletion_gate_pass(set, NULL, volid, DELETION_REPLICA, error)) {
         return false;
@@ -60,7 +52,7 @@ uint64_t
 storage_referenced_bytes(StorageSet *set, const char *volid)
 {
     g_autoptr(VolumeId) id = NULL;
-    const Storage *storage = find_storage(set, volid, &id, NULL);
+    const Storage *storage = storage_of_volume(set, volid, &id, NULL);
 
     if (storage == NULL || storage_plugin(storage) != &storage_zfspool) {
         return 0;
@@ -74,7 +66,7 @@ bool
 storage_fork_reclaim(StorageSet *set, const char *volid, GError **error)
 {
     g_autoptr(VolumeId) id = NULL;
-    const Storage *storage = find_storage(set, volid, &id, error);
+    const Storage *storage = storage_of_volume(set, volid, &id, error);
 
     if (storage == NULL || storage_plugin(storage)->reclaim == NULL) {
         return storage != NULL;

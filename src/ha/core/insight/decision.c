@@ -248,6 +248,19 @@ rec_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline
 }
 
 static HaOutcome
+note_result(HaRecorder *recorder, const char *what, HaOutcome outcome, GError **why, GError **error)
+{
+    begin_answer(recorder);
+    g_string_append_printf(recorder->answers, "[\"%s\",%d,%d,", what, outcome,
+                           *why != NULL ? (*why)->code : 0);
+    ha_put_text(recorder->answers, *why != NULL ? (*why)->message : "");
+    g_string_append_c(recorder->answers, ']');
+    if (*why != NULL)
+        g_propagate_error(error, g_steal_pointer(why));
+    return outcome;
+}
+
+static HaOutcome
 rec_commit(HaEnv *env, const HaCommit *commit, GError **error)
 {
     HaRecorder *recorder = (HaRecorder *)env;
@@ -256,14 +269,7 @@ rec_commit(HaEnv *env, const HaCommit *commit, GError **error)
 
     /* After it is sent: whoever waits for the decision does not wait for its record. */
     recorder->commit = commit_text(commit, recorder->world->status);
-    begin_answer(recorder);
-    g_string_append_printf(recorder->answers, "[\"commit\",%d,%d,", outcome,
-                           why != NULL ? why->code : 0);
-    ha_put_text(recorder->answers, why != NULL ? why->message : "");
-    g_string_append_c(recorder->answers, ']');
-    if (why != NULL)
-        g_propagate_error(error, g_steal_pointer(&why));
-    return outcome;
+    return note_result(recorder, "commit", outcome, &why, error);
 }
 
 static HaOutcome
@@ -273,14 +279,7 @@ rec_power(HaEnv *env, const HaPowerRun *run, GError **error)
     g_autoptr(GError) why = NULL;
     HaOutcome outcome = recorder->inner->power(recorder->inner, run, &why);
 
-    begin_answer(recorder);
-    g_string_append_printf(recorder->answers, "[\"power\",%d,%d,", outcome,
-                           why != NULL ? why->code : 0);
-    ha_put_text(recorder->answers, why != NULL ? why->message : "");
-    g_string_append_c(recorder->answers, ']');
-    if (why != NULL)
-        g_propagate_error(error, g_steal_pointer(&why));
-    return outcome;
+    return note_result(recorder, "power", outcome, &why, error);
 }
 
 static HaOutcome
@@ -615,14 +614,10 @@ rep_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline
     return replayed_outcome((Replay *)env, "guard");
 }
 
+/* @answer: (nullable): as note_result() has written it */
 static HaOutcome
-rep_commit(HaEnv *env, const HaCommit *commit, GError **error)
+replay_result(JsonArray *answer, GError **error)
 {
-    Replay *replay = (Replay *)env;
-    JsonArray *answer = answer_to(replay, "commit");
-
-    g_free(replay->commit);
-    replay->commit = commit_text(commit, replay->world->status);
     if (answer == NULL || json_array_get_length(answer) < 4)
         return HA_PENDING;
     HaOutcome outcome = (HaOutcome)json_array_get_int_element(answer, 1);
@@ -633,17 +628,20 @@ rep_commit(HaEnv *env, const HaCommit *commit, GError **error)
 }
 
 static HaOutcome
+rep_commit(HaEnv *env, const HaCommit *commit, GError **error)
+{
+    Replay *replay = (Replay *)env;
+    JsonArray *answer = answer_to(replay, "commit");
+
+    g_free(replay->commit);
+    replay->commit = commit_text(commit, replay->world->status);
+    return replay_result(answer, error);
+}
+
+static HaOutcome
 rep_power(HaEnv *env, const HaPowerRun *run, GError **error)
 {
-    JsonArray *answer = answer_to((Replay *)env, "power");
-
-    if (answer == NULL || json_array_get_length(answer) < 4)
-        return HA_PENDING;
-    HaOutcome outcome = (HaOutcome)json_array_get_int_element(answer, 1);
-    if (outcome == HA_REFUSED)
-        q_set_error(error, (QError)json_array_get_int_element(answer, 2), "%s",
-                    json_array_get_string_element(answer, 3));
-    return outcome;
+    return replay_result(answer_to((Replay *)env, "power"), error);
 }
 
 static HaOutcome
