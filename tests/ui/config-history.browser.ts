@@ -76,6 +76,12 @@ journey('the events of a VM and the summary, also in German', async (it) => {
     await inspect(it, 'vm-events');
     await go(it, '/dc/summary?since=1h');
     await it.getByText('No outage is recorded in this period.').waitFor();
+    on('node1', 'sh', '-ec', 'qm start 100; kill -KILL "$(cat /run/qemu-server/100.pid)"');
+    await eventually('the crash is recorded', () => on('node1', 'pvecm', 'events').includes('notice'));
+    on('node1', 'qm', 'start', '100');
+    await it.getByLabel('Period').selectOption('Last 12 hours');
+    const crash = it.getByRole('region', { name: 'QEMU crashed on node1' });
+    await crash.getByRole('row', { name: /100 restarted \d+s none/ }).waitFor();
     await it.getByRole('region', { name: 'Backups' }).getByText('0 / 1').waitFor();
     await inspect(it, 'summary');
     await it.getByRole('link', { name: 'Failed tasks: 1' }).click();

@@ -131,8 +131,7 @@ add_revision(Merge *merge, JsonObject *revision)
 static bool
 has_decision_at(const ActivityRecords *records, int64_t time_s)
 {
-    ACTIVITY_FOR_EACH(decision, records->decisions)
-    {
+    ACTIVITY_FOR_EACH (decision, records->decisions) {
         if (ABS(q_json_int(decision, "at_s", 0) - time_s) <= 1) {
             return true;
         }
@@ -177,7 +176,7 @@ static void
 add_backwards(Merge *merge, JsonArray *rows, void (*add_row)(Merge *, JsonObject *))
 {
     for (guint i = rows != nullptr ? json_array_get_length(rows) : 0; i-- > 0;) {
-        add_row(merge, activity_row(rows, i));
+        add_row(merge, q_json_object_at(rows, i));
     }
 }
 
@@ -187,15 +186,12 @@ activity_events(const ActivityRecords *records, const ActivityFilter *filter)
     g_autoptr(JsonArray) all = json_array_new();
     Merge merge = { records, filter, all };
 
-    ACTIVITY_FOR_EACH(decision, records->decisions)
-    {
-        ACTIVITY_FOR_EACH(fields, q_json_array(decision, "data"))
-        {
+    ACTIVITY_FOR_EACH (decision, records->decisions) {
+        ACTIVITY_FOR_EACH (fields, q_json_array(decision, "data")) {
             add_decision(&merge, decision, fields);
         }
     }
-    ACTIVITY_FOR_EACH(task, records->tasks)
-    {
+    ACTIVITY_FOR_EACH (task, records->tasks) {
         add_task(&merge, task);
     }
     add_backwards(&merge, records->revisions, add_revision);
@@ -208,7 +204,7 @@ activity_events(const ActivityRecords *records, const ActivityFilter *filter)
     JsonArray *events = json_array_new();
 
     for (guint i = omitted; i < count; i++) {
-        json_array_add_object_element(events, json_object_ref(activity_row(sorted, i)));
+        json_array_add_object_element(events, json_object_ref(q_json_object_at(sorted, i)));
     }
     json_object_set_array_member(result, "events", events);
     json_object_set_int_member(result, "omitted", omitted);

@@ -1,4 +1,5 @@
 #include "activity/views/outages.h"
+#include "base/json_write.h"
 #include "base/property_string.h"
 #include "base/section_config.h"
 #include "ha/core/insight/timeline.h"
@@ -9,7 +10,7 @@ typedef struct {
     const char *kind, *node;
     int64_t begin_s, end_s; /* 0: unknown */
     JsonObject *failover;   /* (nullable): of ha_timeline() */
-    bool is_ongoing, is_partial;
+    bool is_ongoing, is_partial, began_earlier;
     JsonArray *vms;
     GHashTable *rows; /* VM ID -> its element of @vms */
 } Outage;
@@ -120,6 +121,7 @@ take_node_down(Search *search, JsonObject *fields, int64_t time_s, int64_t unkno
     if (outage == nullptr || (outage->end_s != 0 && outage->end_s < time_s)
         || outage->begin_s < left_s - SAME_OUTAGE_S) {
         outage = add_outage(search, "node", node, left_s);
+        outage->began_earlier = left_s == time_s;
     }
     outage->is_partial &= !json_object_has_member(fields, "left");
     for (char **vm = vms; *vm != nullptr; vm++) {
@@ -178,7 +180,7 @@ take_notification(Search *search, JsonObject *row)
     } else if (is_pause || activity_is(row, "type", "vm-crashed")) {
         take_vm_fault(search, is_pause ? "pause" : "crash", fields, time_s);
     } else if (activity_is(row, "type", "quorum")) {
-        add_outage(search, "quorum", node, time_s);
+        add_outage(search, "quorum", node, time_s)->began_earlier = true;
     }
 }
 
@@ -202,10 +204,8 @@ static void
 set_restarted(JsonObject *vm, int64_t start_s, bool is_exact)
 {
     json_object_set_string_member(vm, "outcome", "restarted");
-    json_object_set_int_member(vm, "downtime", MAX(start_s - q_json_int(vm, "begin", 0), 0));
-    if (!is_exact) {
-        json_object_set_int_member(vm, "at-most", 1);
-    }
+    json_object_set_int_member(vm, "downtime", MAX(start_s - q_json_int(vm, "begin", 0), 1));
+    q_json_set_nonzero(vm, "at-most", !is_exact);
 }
 
 static void
@@ -228,13 +228,11 @@ static JsonObject *
 find_start(const Search *search, uint32_t vmid, int64_t begin_s, bool *is_first)
 {
     *is_first = true;
-    ACTIVITY_FOR_EACH(gap, search->records->gaps)
-    {
+    ACTIVITY_FOR_EACH (gap, search->records->gaps) {
         *is_first &= !(activity_is(gap, "record", "tasks") || activity_is(gap, "kind", "offline"))
                      || q_json_int(gap, "time", INT64_MAX) < begin_s;
     }
-    ACTIVITY_FOR_EACH(task, g_hash_table_lookup(search->tasks, GUINT_TO_POINTER(vmid)))
-    {
+    ACTIVITY_FOR_EACH (task, g_hash_table_lookup(search->tasks, GUINT_TO_POINTER(vmid))) {
         if (q_json_int(task, "starttime", 0) < begin_s) {
             continue;
         }
@@ -280,23 +278,16 @@ static JsonObject *
 outage_row(const Search *search, const Outage *outage)
 {
     JsonObject *row = q_json_with_string("kind", outage->kind);
-    const struct {
-        const char *name;
-        int64_t value;
-    } members[] = { { "begin", outage->begin_s },
-                    { "end", outage->end_s },
-                    { "ongoing", outage->is_ongoing },
-                    { "partial", outage->is_partial } };
 
     json_object_set_string_member(row, "node", outage->node);
-    for (size_t i = 0; i < G_N_ELEMENTS(members); i++) {
-        if (members[i].value != 0) {
-            json_object_set_int_member(row, members[i].name, members[i].value);
-        }
-    }
-    ACTIVITY_FOR_EACH(
-        service, outage->failover != nullptr ? q_json_array(outage->failover, "services") : nullptr)
-    {
+    q_json_set_nonzero(row, "begin", outage->begin_s);
+    q_json_set_nonzero(row, "end", outage->end_s);
+    q_json_set_nonzero(row, "ongoing", outage->is_ongoing);
+    q_json_set_nonzero(row, "partial", outage->is_partial);
+    q_json_set_nonzero(row, "began-earlier", outage->began_earlier);
+    ACTIVITY_FOR_EACH (service, outage->failover != nullptr
+                                    ? q_json_array(outage->failover, "services")
+                                    : nullptr) {
         JsonObject *vm = g_hash_table_lookup(
             outage->rows, GUINT_TO_POINTER(activity_vmid(q_json_string(service, "sid", ""))));
 
@@ -304,8 +295,7 @@ outage_row(const Search *search, const Outage *outage)
             take_recovery(vm, service);
         }
     }
-    ACTIVITY_FOR_EACH(vm, outage->vms)
-    {
+    ACTIVITY_FOR_EACH (vm, outage->vms) {
         if (g_str_equal(outage->kind, "pause")) {
             json_object_set_string_member(vm, "outcome", "paused");
         } else if (!json_object_has_member(vm, "outcome")) {
@@ -320,8 +310,7 @@ outage_row(const Search *search, const Outage *outage)
 static void
 index_vms(Search *search)
 {
-    ACTIVITY_FOR_EACH(resource, search->records->resources)
-    {
+    ACTIVITY_FOR_EACH (resource, search->records->resources) {
         if (activity_is(resource, "type", "qemu")) {
             g_hash_table_insert(search->resources,
                                 GUINT_TO_POINTER(q_json_int(resource, "vmid", 0)), resource);
@@ -329,8 +318,7 @@ index_vms(Search *search)
             take_boot(search, resource);
         }
     }
-    ACTIVITY_FOR_EACH(task, search->records->tasks)
-    {
+    ACTIVITY_FOR_EACH (task, search->records->tasks) {
         gpointer vmid = GUINT_TO_POINTER(activity_vmid(q_json_string(task, "id", "")));
 
         if (!activity_is(task, "type",
@@ -367,26 +355,22 @@ activity_outages(const ActivityRecords *records)
     Search search = { records, outages, resources, tasks };
     JsonArray *rows = json_array_new();
 
-    ACTIVITY_FOR_EACH(failover, failovers)
-    {
+    ACTIVITY_FOR_EACH (failover, failovers) {
         add_outage(&search, "node", q_json_string(failover, "node", ""),
                    q_json_int(failover, "seen_s", q_json_int(failover, "begin_s", 0)))
             ->failover = failover;
     }
-    ACTIVITY_FOR_EACH(decision, records->decisions)
-    {
-        ACTIVITY_FOR_EACH(event, q_json_array(decision, "data"))
-        {
+    ACTIVITY_FOR_EACH (decision, records->decisions) {
+        ACTIVITY_FOR_EACH (event, q_json_array(decision, "data")) {
             take_decision(&search, event, q_json_int(decision, "at_s", 0));
         }
     }
     for (guint i = records->notifications != nullptr ? json_array_get_length(records->notifications)
                                                      : 0;
          i-- > 0;) {
-        take_notification(&search, activity_row(records->notifications, i));
+        take_notification(&search, q_json_object_at(records->notifications, i));
     }
-    ACTIVITY_FOR_EACH(fields, records->offline)
-    {
+    ACTIVITY_FOR_EACH (fields, records->offline) {
         /* Without HA, or without quorum, nothing else may have recorded it. */
         Outage *outage = take_node_down(&search, fields, INT64_MAX, 0);
 

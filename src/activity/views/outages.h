@@ -9,7 +9,7 @@
  *
  *   kind, node  "node": it was offline; "boot": it has booted, and nothing else is recorded;
  *               "quorum": it had none; "crash", "pause": of VMs on it
- *   begin, end
+ *   begin, end  with "began-earlier", begin is the time of a notification, which is delayed
  *   ongoing     the node is offline now
  *   partial     which VMs outside HA ran on the node is not recorded
  *   vms         those that it hit, by ID:

@@ -25,14 +25,6 @@ activity_records_clear(ActivityRecords *records)
     g_clear_pointer(&records->verdict, json_object_unref);
 }
 
-JsonObject *
-activity_row(JsonArray *rows, guint index)
-{
-    return rows != nullptr && index < json_array_get_length(rows)
-               ? json_array_get_object_element(rows, index)
-               : nullptr;
-}
-
 bool
 activity_is(JsonObject *row, const char *name, const char *words)
 {
@@ -60,8 +52,7 @@ activity_sorted(JsonArray *rows, const char *name)
     g_autoptr(GArray) keyed = g_array_new(false, false, sizeof(Keyed));
     JsonArray *sorted = json_array_new();
 
-    ACTIVITY_FOR_EACH(row, rows)
-    {
+    ACTIVITY_FOR_EACH (row, rows) {
         g_array_append_vals(keyed, &(Keyed){ q_json_int(row, name, 0), row }, 1);
     }
     g_array_sort(keyed, by_key);
@@ -121,12 +112,11 @@ check_span(ActivityRecords *records, const char *record, const char *node, int64
 void
 activity_add_decisions(ActivityRecords *records, const char *node, JsonArray *rows)
 {
-    JsonObject *first = activity_row(rows, 0);
+    JsonObject *first = q_json_object_at(rows, 0);
     bool is_cut = first != nullptr && q_json_int(first, "n", 0) > 1;
     int64_t newest_s = 0;
 
-    ACTIVITY_FOR_EACH(row, rows)
-    {
+    ACTIVITY_FOR_EACH (row, rows) {
         newest_s = MAX(newest_s, q_json_int(row, "at_s", 0));
         json_array_add_object_element(records->decisions, json_object_ref(row));
     }
@@ -140,7 +130,7 @@ activity_add_tasks(ActivityRecords *records, const char *node, JsonArray *rows, 
     size_t bytes = 0;
 
     for (guint i = json_array_get_length(rows); i-- > 0;) {
-        JsonObject *row = activity_row(rows, i);
+        JsonObject *row = q_json_object_at(rows, i);
 
         /* The list has the line "UPID HEXTIME STATUS" for each, in the order of their ends. */
         bytes += strlen(q_json_string(row, "upid", "")) + strlen(" 00000000 \n")
@@ -161,8 +151,7 @@ activity_add_notifications(ActivityRecords *records, JsonArray *rows)
     int64_t most = 0, begins_s = 0, newest_s = 0;
 
     records->notifications = json_array_ref(rows);
-    ACTIVITY_FOR_EACH(row, rows)
-    {
+    ACTIVITY_FOR_EACH (row, rows) {
         const char *type = q_json_string(row, "type", "");
 
         json_object_set_int_member(counts, type, q_json_int(counts, type, 0) + 1);
@@ -170,8 +159,7 @@ activity_add_notifications(ActivityRecords *records, JsonArray *rows)
         most = MAX(most, q_json_int(counts, type, 0));
         newest_s = MAX(newest_s, q_json_int(row, "time", 0));
     }
-    ACTIVITY_FOR_EACH(row, json_array_get_length(rows) >= NOTIFY_HISTORY_MAX ? rows : nullptr)
-    {
+    ACTIVITY_FOR_EACH (row, json_array_get_length(rows) >= NOTIFY_HISTORY_MAX ? rows : nullptr) {
         const char *type = q_json_string(row, "type", "");
 
         if (q_json_int(counts, type, 0) >= most - 1) {

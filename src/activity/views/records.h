@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.h"
+#include "base/json_fields.h"
 
 /* What the events and the summary are made of. Each array is as the named route returns it, or
  * nullptr if it could not be read. Times are seconds since the epoch, in cluster time. */
@@ -48,12 +48,10 @@ void activity_records_sort(ActivityRecords *records);
 
 /* ------------------------------------------------------------------ reading rows */
 
-/** activity_row: (nullable): nullptr after the last of @rows (nullable) */
-JsonObject *activity_row(JsonArray *rows, guint index);
-
+/* @rows may be nullptr. */
 #define ACTIVITY_FOR_EACH(row, rows)                                                               \
     for (guint row##_at = 0, row##_go = 1; row##_go; row##_go = 0)                                 \
-        for (JsonObject * (row); ((row) = activity_row(rows, row##_at)) != nullptr; row##_at++)
+        for (JsonObject * (row); ((row) = q_json_object_at(rows, row##_at)) != nullptr; row##_at++)
 
 /** activity_is: whether the member @name is one of the blank-separated @words */
 bool activity_is(JsonObject *row, const char *name, const char *words);

@@ -15,8 +15,7 @@ count_tasks(const ActivityRecords *records, const char *types, bool failed)
 {
     int64_t sum = 0;
 
-    ACTIVITY_FOR_EACH(task, records->tasks)
-    {
+    ACTIVITY_FOR_EACH (task, records->tasks) {
         sum += q_json_int(task, "endtime", -1) >= records->since_s
                && (types == nullptr || activity_is(task, "type", types))
                && g_str_equal(activity_task_severity(task), "error") == failed;
@@ -31,8 +30,7 @@ backups_of(const ActivityRecords *records)
     JsonArray *missing = json_array_new(), *damaged = json_array_new();
     int64_t since_s = MAX(records->since_s, 1), verified = 0;
 
-    ACTIVITY_FOR_EACH(vm, records->backups)
-    {
+    ACTIVITY_FOR_EACH (vm, records->backups) {
         if (q_json_int(vm, "made", 0) < since_s) {
             json_array_add_object_element(missing,
                                           q_json_with_int("vmid", q_json_int(vm, "vmid", 0)));
@@ -69,8 +67,7 @@ space_left(const ActivityRecords *records, GHashTable *remaining)
     g_autoptr(GHashTable) rows = g_hash_table_new(g_str_hash, g_str_equal);
     JsonArray *storages = json_array_new();
 
-    ACTIVITY_FOR_EACH(storage, records->resources)
-    {
+    ACTIVITY_FOR_EACH (storage, records->resources) {
         if (!activity_is(storage, "type", "storage")
             || !g_hash_table_contains(remaining, q_json_string(storage, "node", ""))
             || !holds_disks(storage)) {
@@ -108,8 +105,7 @@ reserve_of(const ActivityRecords *records, JsonObject *loss)
     if (!q_json_bool(loss, "quorate", false)) {
         return reserve;
     }
-    ACTIVITY_FOR_EACH(node, q_json_array(loss, "nodes"))
-    {
+    ACTIVITY_FOR_EACH (node, q_json_array(loss, "nodes")) {
         if (!activity_is(node, "state", "offline")) {
             g_hash_table_add(remaining, (char *)q_json_string(node, "node", ""));
             is_known &= json_object_has_member(node, "vm_memory");
@@ -140,8 +136,7 @@ activity_summary(const ActivityRecords *records)
     if (records->backups != nullptr) {
         json_object_set_object_member(summary, "backups", backups_of(records));
     }
-    ACTIVITY_FOR_EACH(loss, records->losses)
-    {
+    ACTIVITY_FOR_EACH (loss, records->losses) {
         json_array_add_object_element(reserves, reserve_of(records, loss));
     }
     g_autoptr(JsonArray) by_memory = activity_sorted(reserves, "memory");

@@ -64,7 +64,7 @@ put_vms(GString *out, JsonArray *vms)
 
     for (guint i = 0; i < MIN(count, VMS_SHOWN); i++) {
         g_string_append_printf(out, "%s %" PRId64, i > 0 ? "," : q_plural(count, "VM", "VMs"),
-                               q_json_int(activity_row(vms, i), "vmid", 0));
+                               q_json_int(q_json_object_at(vms, i), "vmid", 0));
     }
     if (count > VMS_SHOWN) {
         g_string_append_printf(out, " and %u more", count - VMS_SHOWN);
@@ -80,16 +80,14 @@ activity_events_text(JsonObject *result, bool has_header, GTimeZone *zone)
     GString *out = g_string_new(nullptr);
     int width = (int)strlen("NODE");
 
-    ACTIVITY_FOR_EACH(event, events)
-    {
+    ACTIVITY_FOR_EACH (event, events) {
         width = MAX(width, (int)strlen(q_json_string(event, "node", "")));
     }
     if (has_header) {
         g_string_append_printf(out, "%-19s  %-*s  %-7s  %-7s  EVENT\n", "TIME", width, "NODE",
                                "SOURCE", "LEVEL");
     }
-    ACTIVITY_FOR_EACH(event, events)
-    {
+    ACTIVITY_FOR_EACH (event, events) {
         const char *node = q_json_string(event, "node", "");
 
         put_time(out, "", q_json_int(event, "time", 0), zone);
@@ -155,7 +153,7 @@ put_gaps(GString *out, JsonArray *gaps, guint max, GTimeZone *zone)
     guint count = json_array_get_length(gaps), shown = count > max ? max - 1 : count;
 
     for (guint i = 0; i < shown; i++) {
-        put_gap(out, activity_row(gaps, i), zone);
+        put_gap(out, q_json_object_at(gaps, i), zone);
     }
     if (count > shown) {
         g_string_append_printf(out, "%u more records are incomplete: pvecm events\n",
@@ -200,11 +198,10 @@ is_alike(JsonObject *a, JsonObject *b)
 static void
 put_group(GString *out, JsonArray *vms)
 {
-    JsonObject *first = activity_row(vms, 0);
+    JsonObject *first = q_json_object_at(vms, 0);
     int64_t least_s = INT64_MAX, most_s = -1, lost_s = -1;
 
-    ACTIVITY_FOR_EACH(vm, vms)
-    {
+    ACTIVITY_FOR_EACH (vm, vms) {
         least_s = MIN(least_s, figure(vm, "downtime"));
         most_s = MAX(most_s, figure(vm, "downtime"));
         lost_s = MAX(lost_s, figure(vm, "lost"));
@@ -254,16 +251,18 @@ put_headline(GString *out, JsonObject *outage, GTimeZone *zone)
                                ? "paused VMs after an error"
                                : "booted; when it went down and which VMs it ran is unknown");
     if (lasts && begin_s != 0 && end_s != 0) {
-        put_duration(out, " for ", end_s - begin_s);
+        put_duration(out,
+                     json_object_has_member(outage, "began-earlier") ? " for more than " : " for ",
+                     end_s - begin_s);
     } else if (lasts) {
         g_string_append(out, q_json_bool(outage, "ongoing", false) ? " and is still offline"
                                                                    : " for an unknown time");
     }
     if (activity_is(outage, "kind", "node")) {
-        g_string_append(out,
-                        q_json_bool(outage, "partial", false) ? "; its VMs outside HA are unknown"
-                        : activity_row(q_json_array(outage, "vms"), 0) == nullptr ? "; it ran no VM"
-                                                                                  : "");
+        g_string_append(
+            out, q_json_bool(outage, "partial", false) ? "; its VMs outside HA are unknown"
+                 : q_json_object_at(q_json_array(outage, "vms"), 0) == nullptr ? "; it ran no VM"
+                                                                               : "");
     }
     g_string_append_c(out, '\n');
 }
@@ -275,11 +274,10 @@ put_outage(GString *out, JsonObject *outage, GTimeZone *zone)
     g_autoptr(GPtrArray) groups = g_ptr_array_new_with_free_func((GDestroyNotify)json_array_unref);
 
     put_headline(out, outage, zone);
-    ACTIVITY_FOR_EACH(vm, q_json_array(outage, "vms"))
-    {
+    ACTIVITY_FOR_EACH (vm, q_json_array(outage, "vms")) {
         guint at = 0;
 
-        while (at < groups->len && !is_alike(activity_row(groups->pdata[at], 0), vm)) {
+        while (at < groups->len && !is_alike(q_json_object_at(groups->pdata[at], 0), vm)) {
             at++;
         }
         if (at == groups->len) {
@@ -308,8 +306,7 @@ put_outages(GString *out, JsonArray *outages, GTimeZone *zone)
     g_autoptr(GString) trial = g_string_new(nullptr);
     guint count = json_array_get_length(outages);
 
-    ACTIVITY_FOR_EACH(outage, outages)
-    {
+    ACTIVITY_FOR_EACH (outage, outages) {
         g_ptr_array_add(chosen, outage);
     }
     g_ptr_array_sort(chosen, most_vms_first);
@@ -328,8 +325,7 @@ put_outages(GString *out, JsonArray *outages, GTimeZone *zone)
     } else {
         g_string_append_printf(out, "Outages: %u\n", count);
     }
-    ACTIVITY_FOR_EACH(outage, outages)
-    {
+    ACTIVITY_FOR_EACH (outage, outages) {
         if (g_ptr_array_find(chosen, outage, nullptr)) {
             put_outage(out, outage, zone);
         }
@@ -365,8 +361,7 @@ put_verdict(GString *out, JsonObject *summary)
     }
     g_string_append_c(out, '\n');
     const char *kind = "";
-    ACTIVITY_FOR_EACH(finding, q_json_array(verdict, "findings"))
-    {
+    ACTIVITY_FOR_EACH (finding, q_json_array(verdict, "findings")) {
         if (!json_object_has_member(finding, "accepted") && !activity_is(finding, "kind", kind)
             && shown++ < FINDINGS_SHOWN) {
             g_autofree char *text = q_shorten(q_json_string(finding, "text", ""), FINDING_BYTES);
@@ -390,8 +385,9 @@ put_backups(GString *out, JsonObject *backups)
         return;
     }
     g_string_append_printf(
-        out, "Backups: made for %" PRId64 " of %" PRId64 " VMs, verified for %" PRId64,
-        figure(backups, "made"), figure(backups, "total"), figure(backups, "verified"));
+        out, "Backups: made for %" PRId64 " of %" PRId64 " %s, verified for %" PRId64,
+        figure(backups, "made"), figure(backups, "total"),
+        q_plural(figure(backups, "total"), "VM", "VMs"), figure(backups, "verified"));
     for (size_t i = 0; i < G_N_ELEMENTS(counts); i++) {
         if (figure(backups, counts[i][0]) > 0) {
             g_string_append_printf(out, "; %s: %" PRId64, counts[i][1],
@@ -399,7 +395,7 @@ put_backups(GString *out, JsonObject *backups)
         }
     }
     for (size_t i = 0; i < G_N_ELEMENTS(lists); i++) {
-        if (activity_row(q_json_array(backups, lists[i][0]), 0) != nullptr) {
+        if (q_json_object_at(q_json_array(backups, lists[i][0]), 0) != nullptr) {
             g_string_append_printf(out, "\n  %s: ", lists[i][1]);
             put_vms(out, q_json_array(backups, lists[i][0]));
         }
@@ -423,7 +419,7 @@ put_reserve(GString *out, JsonObject *reserve)
     }
     g_autoptr(JsonArray) storages = activity_sorted(q_json_array(reserve, "storages"), "free");
     for (guint i = 0; i < MIN(json_array_get_length(storages), STORAGES_SHOWN); i++) {
-        JsonObject *storage = activity_row(storages, i);
+        JsonObject *storage = q_json_object_at(storages, i);
 
         g_string_append_printf(out, ", storage %s", q_json_string(storage, "storage", ""));
         if (json_object_has_member(storage, "free")) {
@@ -458,7 +454,7 @@ activity_summary_text(JsonObject *summary, GTimeZone *zone)
                            : count > RESERVES_SHOWN ? " the worst cases"
                                                     : "");
     for (guint i = 0; i < MIN(count, RESERVES_SHOWN); i++) {
-        put_reserve(out, activity_row(reserves, i));
+        put_reserve(out, q_json_object_at(reserves, i));
     }
     put_gaps(out, q_json_array(summary, "gaps"), 2, zone);
     return g_string_free(out, false);

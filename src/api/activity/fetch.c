@@ -193,8 +193,7 @@ hide_tasks(ApiCall *call, ActivityRecords *records)
     g_autoptr(JsonArray) all = records->tasks;
 
     records->tasks = json_array_new();
-    ACTIVITY_FOR_EACH(task, all)
-    {
+    ACTIVITY_FOR_EACH (task, all) {
         if (api_tasks_may_list(call, q_json_string(task, "upid", ""))) {
             json_array_add_object_element(records->tasks, json_object_ref(task));
         }

@@ -25,8 +25,7 @@ add(JsonArray **rows, const char *format, ...)
 
     g_assert_no_error(error);
     *rows = *rows ?: json_array_new();
-    ACTIVITY_FOR_EACH(row, q_json_rows(node))
-    {
+    ACTIVITY_FOR_EACH (row, q_json_rows(node)) {
         json_array_add_object_element(*rows, json_object_ref(row));
     }
 }
@@ -94,8 +93,7 @@ assert_events(const ActivityRecords *records, ActivityFilter filter, const char 
     g_autoptr(JsonObject) result = activity_events(records, &filter);
     g_autoptr(GString) list = g_string_new(nullptr);
 
-    ACTIVITY_FOR_EACH(event, q_json_array(result, "events"))
-    {
+    ACTIVITY_FOR_EACH (event, q_json_array(result, "events")) {
         g_string_append_printf(list, "%d %s %s, ", (int)q_json_int(event, "time", 0),
                                q_json_string(event, "source", ""),
                                q_json_string(event, "node", ""));
@@ -252,7 +250,8 @@ test_repeated(void)
     add_condition(&records, 2020, "node-down", "begin", ""); /* of an earlier release */
     add_task(&records.tasks, 4001, "node3", "qmstart", 100, "OK");
     assert_json(activity_outages(&records),
-                "[{'begin':2020,'end':2030,'kind':'node','node':'node3','partial':1,'vms':[]},"
+                "[{'began-earlier':1,'begin':2020,'end':2030,'kind':'node','node':'node3','partial'"
+                ":1,'vms':[]},"
                 "{'begin':2040,'end':2090,'kind':'node','node':'node3','vms':[]},"
                 "{'begin':4000,'kind':'crash','node':'node3','vms':["
                 "{'downtime':3,'lost':0,'outcome':'restarted','vmid':100}]},"
@@ -290,7 +289,7 @@ add_state(ActivityRecords *records)
         "{'text':'At "
         "risk','warnings':5,'findings':[{'kind':'a','text':'A'},{'kind':'a','text':'A2'},"
         "{'kind':'b','text':'B\\u001b'},{'kind':'c','text':'C'},{'kind':'d','text':'D'}]}");
-    records->verdict = json_object_ref(activity_row(verdicts, 0));
+    records->verdict = json_object_ref(q_json_object_at(verdicts, 0));
 }
 
 static void

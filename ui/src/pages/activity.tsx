@@ -8,7 +8,7 @@ import { Card, Facts, Filter, Show, typedFilter, useLoad } from '../parts/page.t
 import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { openTask, taskText } from '../parts/task.tsx';
-import { said, t } from '../words/words.ts';
+import { said, sentenceOf, t } from '../words/words.ts';
 import { Verdict } from './findings.tsx';
 
 const REFRESH_MS = 30_000;
@@ -39,6 +39,7 @@ interface ClusterEvent {
     endtime?: number;
     revision?: number;
     files?: string[];
+    fields?: Record<string, string>;
 }
 
 interface Casualty {
@@ -53,6 +54,7 @@ interface Outage {
     kind: string;
     node: string;
     begin?: number;
+    'began-earlier'?: number;
     end?: number;
     ongoing?: number;
     partial?: number;
@@ -159,7 +161,17 @@ const Gaps = ({ of }: { of: Gap[] }): JSX.Element => (
 
 /* ------------------------------------------------------------------ events */
 
-function eventText({ source, text, type = '', id = '', revision, files = [], unconfirmed }: ClusterEvent): string {
+/** A notification keeps only some facts of its finding. If the translation needs others, the text stays English. */
+function findingText({ text, fields = {} }: ClusterEvent): string {
+    const { kind = '', hostname: node, 'job-id': job, filename: file, link: subject, state } = fields;
+    const facts = { node, job, file, subject, ...fields };
+    const translated = sentenceOf({ ...facts, kind, severity: 'info', text });
+    return translated !== text && state === 'end' ? t('Has ended: {text}', { text: translated }) : translated;
+}
+
+function eventText(event: ClusterEvent): string {
+    const { source, text, type = '', id = '', revision, files = [], unconfirmed } = event;
+    if (source === 'finding') return findingText(event);
     if (source === 'task') return taskText({ type, id });
     if (source === 'config') return `${t('Revision {revision}', { revision })}: ${few(files)}`;
     return said(text) + (unconfirmed ? ` (${t('unconfirmed')})` : '');
@@ -276,13 +288,15 @@ function lossOf({ lost, outcome }: Casualty): string {
     return lost > 0 ? atMost(lost) : t('none');
 }
 
-function OutageCard({ of: { kind, node, begin, end, ongoing, partial, vms } }: { of: Outage }): JSX.Element {
+function OutageCard({ of }: { of: Outage }): JSX.Element {
+    const { kind, node, begin, end, ongoing, partial, vms } = of;
+    const beginning = of['began-earlier'] ? t('before {time}', { time: dateTime(begin) }) : dateTime(begin);
     const ending = end ? dateTime(end) : ongoing ? t('It is still offline.') : t('unknown');
     return (
         <Card title={t(OUTAGES[kind] ?? kind, { node })} icon="warn">
             <Facts
                 of={[
-                    [t('Begin'), begin ? dateTime(begin) : t('unknown')],
+                    [t('Begin'), begin ? beginning : t('unknown')],
                     [t('Ended'), kind === 'crash' ? undefined : ending],
                     [t('VMs outside HA'), partial ? t('unknown') : undefined],
                 ]}

@@ -33,6 +33,8 @@ export const deActivity: Record<string, string> = {
     'still on the offline node': 'noch auf dem Knoten, der offline ist',
     'stopped now, and no start is recorded': 'jetzt gestoppt, und kein Start ist aufgezeichnet',
     'It is still offline.': 'Er ist noch offline.',
+    'Has ended: {text}': 'Beendet: {text}',
+    'before {time}': 'vor {time}',
     Ended: 'Ende',
     'VMs outside HA': 'VMs ohne HA',
     'VMs that it hit': 'Betroffene VMs',
