@@ -8,6 +8,8 @@
 #include "cli/commands.h"
 #include "cli/help.h"
 #include "guest/operation/core/table.h"
+#include "monitor/core/catalogue.h"
+#include "monitor/core/sentence.h"
 
 static const char *const generated =
     "<!-- Made by `quorate docs`; change the tables in src instead. -->\n";
@@ -159,6 +161,47 @@ program_page(const CliProgram *program)
     return g_string_free(out, FALSE);
 }
 
+/* Returns: (transfer full): a cell with the names of the facts in upper case; may be empty */
+static char *
+template_cell(const char *template)
+{
+    g_autoptr(JsonObject) facts = json_object_new();
+    g_auto(GStrv) words = g_strsplit_set(template ?: "", "{}? :=", -1);
+
+    for (char **word = words; *word != nullptr; word++) {
+        g_autofree char *name = g_ascii_strup(*word, -1);
+
+        json_object_set_string_member(facts, *word, name);
+    }
+    g_autofree char *text = sentence_make(template, facts);
+    return cell(text ?: "");
+}
+
+static char *
+findings_page(void)
+{
+    GString *out = g_string_new(generated);
+
+    g_string_append(out,
+                    "# Findings\n\nThese are the findings of [the verdict](../guide/verdict.md). A "
+                    "word in upper case stands for a fact of the finding, such as `vmid`.\n"
+                    "A finding may print a more specific remedy or command than this table.\n\n"
+                    "| kind | case | severity | text | remedy | command | notification |\n"
+                    "|---|---|---|---|---|---|---|\n");
+    for (const FindingRow *row = finding_rows; row < finding_rows + FINDING_KINDS; row++) {
+        g_auto(GStrv) name = g_strsplit(row->name, "/", 2);
+        g_autofree char *text = template_cell(row->sentence), *remedy = template_cell(row->remedy);
+        g_autofree char *command = template_cell(row->command);
+
+        if ((row->flags & FINDING_IS_CONSEQUENCE) == 0) {
+            g_string_append_printf(out, "| `%s` | %s | %s | %s | %s | %s | %s |\n", name[0],
+                                   name[1] ?: "", row->severity, text, remedy, command,
+                                   row->alert.type ?: "");
+        }
+    }
+    return g_string_free(out, FALSE);
+}
+
 static bool
 write_page(const char *directory, const char *name, const char *text)
 {
@@ -175,7 +218,7 @@ write_page(const char *directory, const char *name, const char *text)
 int
 cli_docs_main(const char *directory)
 {
-    g_autofree char *api = api_page(), *openapi = openapi_page();
+    g_autofree char *api = api_page(), *openapi = openapi_page(), *findings = findings_page();
     g_autofree char *table = operation_manual();
     g_autofree char *operations =
         g_strconcat(generated,
@@ -185,6 +228,7 @@ cli_docs_main(const char *directory)
                     table, NULL);
     const CliProgram *program;
     bool ok = write_page(directory, "operations.md", operations)
+              && write_page(directory, "findings.md", findings)
               && write_page(directory, "api.md", api)
               && write_page(directory, "openapi.json", openapi);
 
