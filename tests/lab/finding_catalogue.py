@@ -9,7 +9,7 @@ PROGRAMS = f"{OWN_PROGRAMS}|systemctl|journalctl|corosync-cfgtool|zpool|qemu-img
 
 def read_rows():
     """Returns "KIND[/CASE]" -> its columns. The consequences of an action are left out: the preflight's tests have those."""
-    rows = {}
+    rows, row = {}, {}
     for line in GOLDEN.read_text().splitlines():
         if line.startswith(" "):
             row[line[:11].strip()] = line[11:]

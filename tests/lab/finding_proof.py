@@ -48,7 +48,7 @@ HERE = Path(__file__).resolve().parent
 IDLE = "--memory 32 --startup down=1 --args '-boot reboot-timeout=-1'"
 RECEIVER = "10.77.0.254"
 VERDICT = "pvecm verdict --all 1"
-WAIT_S = int(os.environ.get("WAIT_S", 120))
+WAIT_S = int(os.environ.get("WAIT_S", "120"))
 COMMAND_S = 400
 POLL_S = 1
 SHORT_DELAY_S = 30  # a notification with a longer delay is not waited for
@@ -91,14 +91,15 @@ def lab(*words, check=True):
     """Returns the output of quorate-lab."""
     done = subprocess.run([os.environ["QUORATE_LAB"], "--lab", os.environ["LAB_NAME"], *map(str, words)], text=True,
                           stdin=subprocess.DEVNULL, capture_output=True, timeout=COMMAND_S, check=False)
-    expect(done.returncode == 0 or not check,
-           f"status {done.returncode} of {str(words[-1]).partition(chr(10))[2] or words}: {(done.stdout + done.stderr)[-800:]}")
+    command = str(words[-1]).partition("\n")[2] or words
+    expect(done.returncode == 0 or not check, f"status {done.returncode} of {command}: {(done.stdout + done.stderr)[-800:]}")
     return done.stdout
 
 
 def on(node, script, check=True):
     """Runs a shell script on a host. The hosts have no systemd, so `systemctl` passes its verb to their supervisor."""
-    return lab("exec", node, "--", "bash", "-ec", f'systemctl() {{ {shlex.quote(str(HERE))}/lab-systemctl "$@"; }}\n{script}', check=check)
+    systemctl = f'systemctl() {{ {shlex.quote(str(HERE))}/lab-systemctl "$@"; }}'
+    return lab("exec", node, "--", "bash", "-ec", f"{systemctl}\n{script}", check=check)
 
 
 def get(node, path):
@@ -131,7 +132,7 @@ def undo_lab(*words):
 
 
 def write(node, path, text):
-    on(node, f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} > {path}")
+    on(node, f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} > {path}.tmp; mv {path}.tmp {path}")
 
 
 def edit(node, path, sed_script):
@@ -187,7 +188,7 @@ def ha_vm(node, options="", ha="", **more):
 def replicate(vm, options=""):
     """Returns the ID of a job from node1 to node2 that has made its replica."""
     on("node1", f"pvesr create-local-job {vm}-0 node2 --schedule yearly {options}")
-    eventually(lambda: expect(get("node1", f"/nodes/node1/replication/{vm}-0/status").get("last_sync"), "there is no replica"))
+    eventually(lambda: expect(get("node1", f"/nodes/node1/replication/{vm}-0/status").get("last_sync"), "no replica"))
     return f"{vm}-0"
 
 
@@ -309,7 +310,8 @@ class Found:
             left = [finding for finding in self.matches() if row_of(finding) != becomes]
             expect(not left, f"{self.row} does not end: {left}")
 
-        expect(without_command or self.finding.get("command") in (None, *current.commands), f"the command of {self.row} was not run")
+        expect(without_command or self.finding.get("command") in (None, *current.commands),
+               f"the command of {self.row} was not run")
         eventually(lambda: [is_absent() for _ in range(2)])
         if self.with_alert:
             eventually(lambda: self.notified("end", self.begin))

@@ -22,6 +22,7 @@ UNPROVEN = {
     "backup-damaged/protected": "no case yet: it needs an append-only server",
     "config-file/unchecked": "quorate-cfsd has to fail between two requests of one verdict",
     "link-down/flapping": "it ends only after ten minutes",
+    "stale-report": "a hung quorate-cfsd is killed and restarted before its report is stale",
     "stale-report/links": "it lasts only until the first report of a daemon that has just started",
     "stale-report/storages": "it lasts only until the first report of a daemon that has just started",
     "version/option": "it needs a node of an older release",
@@ -40,7 +41,8 @@ def load_cases():
 
 def names_of(case):
     name = case.run.__name__
-    return {name, case.scene, proof.SCENES[case.scene].part, *case.rows, *map(kind_of, case.rows), "short" if name in SHORT else name}
+    return {name, case.scene, proof.SCENES[case.scene].part, *case.rows, *map(kind_of, case.rows),
+            "short" if name in SHORT else name}
 
 
 def run_case(case):
@@ -54,10 +56,12 @@ def run_case(case):
         lines += [f"ok - {row} # SKIP {why}" for row in case.rows]
     except Exception as error:  # noqa: BLE001 (the other cases continue)
         while error:  # an undo step may have failed too
-            places = [f"{frame.name}:{frame.lineno}" for frame in traceback.extract_tb(error.__traceback__) if "finding_cases" in frame.filename]
+            places = [f"{frame.name}:{frame.lineno}" for frame in traceback.extract_tb(error.__traceback__)
+                      if "finding_cases" in frame.filename]
             lines[:0] = [f"# {line}" for line in f"{' '.join(places)}: {error}".splitlines()]
             error = error.__context__
-        lines += [f"not ok - {row}" for row in case.rows if row not in current.proven] or [f"not ok - {case.run.__name__} cleans up"]
+        failed = [row for row in case.rows if row not in current.proven] or [case.run.__name__]
+        lines += [f"not ok - {name}" for name in failed]
     lines += [f"ok - {row}: {how}" for row, how in current.proven.items()]
     print("\n".join([*lines, f"# {case.run.__name__} took {time.monotonic() - began:.0f} s", ""]), end="", flush=True)
 
@@ -74,7 +78,7 @@ def main(verb, *words):
     unknown = set(words).difference(*map(names_of, cases))
     parts = {proof.SCENES[case.scene].part for case in cases}
     if unknown or len(parts) != 1:
-        sys.exit(f"no case has {' '.join(unknown)}" if unknown else f"select the cases of one part: {' '.join(proof.PARTS if not parts else parts)}")
+        sys.exit(f"no case has {' '.join(unknown)}" if unknown else f"select one part of: {' '.join(parts or proof.PARTS)}")
     if verb == "options":
         print("" if words == ("short",) else proof.PARTS[parts.pop()])
         return

@@ -1,5 +1,6 @@
 """Findings that concern all of HA, and failures of daemons."""
-from finding_proof import *
+from finding_proof import (NODES, RECEIVER, case, current, eventually, get, ha_vm, idle_vm, lab, on, replicate, see, undo,
+                           undo_lab, whole, write)
 
 
 def stopped(node, daemon):
@@ -154,14 +155,16 @@ def rooms():
 
 @case("alone", "firewall", "firewall/optional", "foreign-firewall", "foreign-output")
 def firewalls():
-    idle_vm("node3", "--net0 virtio,bridge=vmbr0,firewall=1", start=True)
+    ha_vm("node3", "--net0 virtio,bridge=vmbr0,firewall=1", "--probe tcp,address=10.77.0.200,port=80,grace=3600")
     undo("node1", "rm /etc/pve/firewall/cluster.fw")
     on("node1", """pvesh set /cluster/firewall/options --enable 1 --confirm 1
-        pvesh create /cluster/firewall/rules --type in --action DROP --proto tcp --dest 10.77.0.3 --dport 8006 --enable 1 --confirm 1""")
+        pvesh create /cluster/firewall/rules --type out --action REJECT --dest 10.77.0.200 --enable 1 --confirm 1""")
     found = see("firewall")
     found.run_named("pvesh")
     found.ends()
-    on("node1", f"""pvesm add iscsidirect san --portal {RECEIVER} --target iqn.2026-01.test.quorate:san --nodes node3 --disable 1; pvesm set san --disable 0
+    on("node1", f"""pvesm add iscsidirect san --portal {RECEIVER} --target iqn.2026-01.test.quorate:san \
+            --nodes node3 --disable 1
+        pvesm set san --disable 0
         pvesh create /cluster/firewall/rules --type out --action DROP --proto tcp --dport 3260 --enable 1 --confirm 1""")
     undo("node1", "pvesm remove san")
     found = see("firewall/optional")
@@ -170,7 +173,8 @@ def firewalls():
     undo("node3", "iptables-nft -P FORWARD ACCEPT; nft delete table inet egress")
     on("node3", """iptables-nft -P FORWARD DROP
         nft 'add table inet egress; add chain inet egress out { type filter hook output priority 0; }
-             add rule inet egress out ct state established,related accept; add rule inet egress out meta l4proto { tcp, udp } accept
+             add rule inet egress out ct state established,related accept
+             add rule inet egress out meta l4proto { tcp, udp } accept
              add rule inet egress out oifname "vmbr0" drop'""")
     for found in (see("foreign-firewall", node="node3"), see("foreign-output", node="node3")):
         found.fix()
@@ -192,19 +196,21 @@ def keys():
     eventually(found.run).ends()
 
 
-@case("alone", "stale-report")
-def hung_filesystem():
-    hang("node3", "cfsd")
-    found = see("stale-report", node="node3")
-    found.run_named("systemctl status", "node3")
-    lab("daemon", "start", "node3", "cfsd")
+@case("alone", "vm-not-running")
+def failover():
+    vm = ha_vm("node3")
+    current.undo.callback(whole)
+    lab("power", "off", "node3")
+    found = see("vm-not-running", vmid=vm)
+    found.run_named("ha-manager explain")
     found.ends()
 
 
 @case("alone", "job-late")
 def late_job():
     """The read of a pipe without data hangs like that of a failed disk."""
-    writer = on("node3", """cd /var/lib/quorate; mkdir -p backup-tasks; mkfifo backup-tasks/1; exec 3> backup-tasks/1; rm backup-tasks/1
+    writer = on("node3", """cd /var/lib/quorate; mkdir -p backup-tasks; mkfifo backup-tasks/1
+        exec 3> backup-tasks/1; rm backup-tasks/1
         setsid sleep 600 < /dev/null > /dev/null 2>&1 & echo $!""")
     undo("node3", f"kill {writer}")
     see("job-late", node="node3").fix()

@@ -1,5 +1,7 @@
 """Findings on the way from three single hosts to a cluster. Each case continues with the cluster of the one before."""
-from finding_proof import *
+import re
+
+from finding_proof import HERE, NODES, case, caught_up, eventually, idle_vm, lab, on, see, undo, undo_lab, until, whole
 
 WITNESSD = "quorate-witnessd --state /var/lib/quorate/witness"
 

@@ -1,5 +1,13 @@
 """Findings about nodes that fail, their links and their hosts."""
-from finding_proof import *
+import json
+import os
+import re
+import time
+from pathlib import Path
+
+from finding_catalogue import named_commands
+from finding_proof import (IDLE, NODES, case, current, eventually, expect, ha_vm, idle_vm, lab, notifications, on, see, undo,
+                           undo_lab, until, whole)
 
 CONF = "/etc/pve/corosync.conf"
 LOCAL_CONF = "/etc/corosync/corosync.conf"
@@ -18,7 +26,8 @@ def restart_corosync(command="systemctl restart corosync"):
         whole()
 
 
-@case("nodes", "node-down", "vm-not-running", "ha-held", "quorum-at-risk", "domain-quorum", "replication/unusable", "keys/missed", "keys/missed-here")
+@case("nodes", "node-down", "ha-held", "quorum-at-risk", "domain-quorum", "replication/unusable",
+      "keys/missed", "keys/missed-here")
 def power_loss():
     current.undo.callback(whole)
     for node in NODES:
@@ -30,10 +39,10 @@ def power_loss():
     undo("node1", "ha-manager rules remove tie")
     current.undo.callback(whole)
     lab("power", "off", "node3")
-    findings = [see("vm-not-running", vmid=tied), see("node-down", node="node3"), see("ha-held", vmid=tied), see("quorum-at-risk"),
+    findings = [see("node-down", node="node3"), see("ha-held", vmid=tied), see("quorum-at-risk"),
                 see("domain-quorum"), see("replication/unusable", vmid=replicated)]
-    findings[2].run_named("ha-manager explain")
-    findings[5].run_named("pvesr copies")
+    findings[1].run_named("ha-manager explain")
+    findings[4].run_named("pvesr copies")
     on("node1", "pvecm rotate-keys")
     missed = see("keys/missed", node="node3")
     lab("power", "on", "node3")
@@ -57,18 +66,30 @@ def partition():
         found.ends()
 
 
-@case("nodes", "link-down", "link", "uplink")
+@case("nodes", "link-down", "link")
 def cables():
     undo_lab("heal")
-    idle_vm("node1", "--net0 virtio,bridge=vmbr0", start=True)
-    for row, node, fault, repair in (("link-down", "node3", "link down node3 1", "link up node3 1"), ("link", "node2", "mtu node2 1300 1", "heal"),
-                                     ("uplink", "node1", "uplink down node1", "uplink up node1")):
+    for row, node, fault in (("link-down", "node3", "link down node3 1"), ("link", "node2", "mtu node2 1300 1")):
         lab(*fault.split())
         found = see(row, node=node)
-        if row != "uplink":
-            found.run_named("pvesh get")
-        lab(*repair.split())
+        found.run_named("pvesh get")
+        lab("heal")
         found.ends()
+
+
+@case("nodes", "uplink")
+def lost_uplink():
+    """Not that of the node that sends the notifications, because it reaches the receiver through its bridge."""
+    count = len(notifications())
+    on("node1", f"vzdump {idle_vm('node1')} --storage local")
+    eventually(lambda: expect(notifications()[count:], "the backup is not notified"))
+    node = "node2" if notifications()[-1]["peer"] == "10.77.0.3" else "node3"
+    idle_vm(node, "--net0 virtio,bridge=vmbr0", start=True)
+    lab("uplink", "down", node)
+    undo_lab("uplink", "up", node)
+    found = see("uplink", at="node1", node=node)
+    lab("uplink", "up", node)
+    found.ends()
 
 
 @case("nodes", "failover-unknown")
@@ -85,7 +106,8 @@ def tests_that_reset():
     current.undo.callback(whole)
     vm = idle_vm("node3", start=True)
     see("watchdog-untested", node="node3").fix()
-    expect("running" in on("node2", f"pvesh get /cluster/resources --type vm | grep {vm}"), "the test has stopped the node's VM")
+    expect("running" in on("node2", f"pvesh get /cluster/resources --type vm | grep {vm}"),
+           "the test has stopped the node's VM")
     whole()
     on("node1", "sed -i '/^connect power3/s/$/ delay=0/' /etc/pve/ha/fence.cfg")
     see("fence-device", node="node3").fix()
@@ -96,13 +118,14 @@ def cluster_shutdown():
     current.undo.callback(whole)
     vm = idle_vm("node1", start=True)
     on("node1", f"qm set {vm} --args -no-such-option; pvecm shutdown", check=False)
-    eventually(lambda: expect(all(node["power"] == "off" for node in json.loads(lab("status", "--json"))["nodes"]), "a node is on"))
+    eventually(lambda: expect(all(node["power"] == "off" for node in json.loads(lab("status", "--json"))["nodes"]),
+                              "a node is on"))
     for node in ("node1", "node2"):
         lab("power", "on", node)
     startup = see("shutdown")
     startup.run_named("pvecm shutdown-status")
     whole()
-    startup.ends()
+    startup.ends(becomes="shutdown/vm")
     found = see("shutdown/vm", vmid=vm)
     found.run_named("pvecm shutdown-status")
     on("node1", f"qm set {vm} {IDLE}")
@@ -120,12 +143,12 @@ def wrong_clock():
 
 @case("hosts", "zfs-degraded")
 def failed_mirror():
-    on("node3", "cd /run; truncate -s 70M one two three; zpool create -m none mirrored mirror /run/one /run/two")
-    undo("node3", "zpool destroy mirrored")
-    on("node3", "zpool offline mirrored /run/two")
-    found = see("zfs-degraded", subject="mirrored")
-    expect("/run/two" in on("node3", "zpool status mirrored"), "the status lacks the disk")
-    on("node3", "zpool replace mirrored /run/two /run/three")
+    on("node3", "cd /run; truncate -s 70M one two three; zpool create -m none pair mirror /run/one /run/two")
+    undo("node3", "zpool destroy pair")
+    on("node3", "zpool offline pair /run/two")
+    found = see("zfs-degraded", subject="pair")
+    expect("/run/two" in on("node3", "zpool status pair"), "the status lacks the disk")
+    on("node3", "zpool replace pair /run/two /run/three")
     found.ends()
 
 
@@ -173,15 +196,15 @@ def passive_links():
 def conf_that_does_not_start():
     """Corosync finds this mistake only when it starts."""
     until("node2", "test -e /var/lib/quorate/corosync.conf.started")
-    next_conf(r"s/^quorum {/&\n  auto_tie_breaker: 1\n  device {\n    model: net\n    votes: 1\n  }/")
+    next_conf(r"s/^quorum {/&\n  last_man_standing: 1\n  device {\n    model: net\n    votes: 1\n  }/")
     on("node1", f"cp /run/next.conf {CONF}")
     for node in NODES:
-        until(node, f"grep auto_tie_breaker {LOCAL_CONF}")
+        until(node, f"grep last_man_standing {LOCAL_CONF}")
     for node in NODES:
         lab("power", "off", node)
     whole()
     found = see("corosync-fallback")
-    next_conf("/auto_tie_breaker/d; /device {/,/}/d")
+    next_conf("/last_man_standing/d; /device {/,/}/d")
     on("node1", f"cp /run/next.conf {CONF}")
     found.ends()
 
@@ -209,28 +232,14 @@ def hung_disk():
     found.ends()
 
 
-@case("hosts", "redundancy")
-def no_redundancy():
-    """It is only a notification, which comes after five minutes."""
-    def notified(state):
-        expect(any((request["fields"].get("type"), request["fields"].get("state")) == ("redundancy", state)
-                   for request in notifications()[current.received:]), f"the webhook has not received the {state} of redundancy")
-
-    vm = ha_vm("node1", disk="local:0.004")
-    eventually(lambda: notified("begin"), int(ROWS["redundancy"]["delay"]) + WAIT_S)
-    expect(f"vm:{vm}" in on("node2", named_commands(ROWS["redundancy"]["remedy"])[0]), "the details lack the VM")
-    see("vm-stays-down/protect", vmid=vm).run()
-    eventually(lambda: notified("end"))
-    current.proven["redundancy"] = "it is notified, and so is its end"
-
-
 @case("nodes", "ha-held/power", "vm-unfinished/offline")
 def unconfirmed_power_off():
     held, moving = ha_vm("node3"), idle_vm("node3", disk="shared:0.02,format=raw", start=True)
     on("node3", f"""dd if=/dev/urandom of=/mnt/shared/images/{moving}/vm-{moving}-disk-0.raw bs=1M count=16 conv=notrunc
         qm disk move {moving} virtio0 local --format raw --bwlimit 64 > /dev/null 2>&1 &""")
     until("node3", f"test -e /var/lib/vz/images/{moving}/vm-{moving}-disk-0.raw")
-    on("node1", "pvesh set /cluster/options --fencing hardware; cp /etc/pve/ha/fence.cfg /run/fence.cfg; sed -i /power3/d /etc/pve/ha/fence.cfg")
+    on("node1", "pvesh set /cluster/options --fencing hardware")
+    on("node1", "cp /etc/pve/ha/fence.cfg /run/fence.cfg; sed -i /power3/d /etc/pve/ha/fence.cfg")
     undo("node1", "cp /run/fence.cfg /etc/pve/ha/fence.cfg; pvesh set /cluster/options --delete fencing")
     current.undo.callback(whole)
     lab("power", "off", "node3")

@@ -1,5 +1,6 @@
 """Findings about replication jobs from node1 to node2."""
-from finding_proof import *
+from finding_proof import (WAIT_S, case, dir_storage, edit, eventually, expect, ha_vm, idle_vm, on, replicate, see, until,
+                           write)
 
 LOCAL = "local:0.004,format=raw"
 
@@ -27,7 +28,8 @@ def schedule():
 def slow_run():
     vm = idle_vm("node1", disk="local:0.25,format=raw")
     job = replicate(vm)
-    on("node1", f"qemu-io -f raw -c 'write -q -P 1 0 200M' {image_of(vm)}; pvesr update {job} --rate 1 --schedule '*:*:0/10'")
+    on("node1", f"qemu-io -f raw -c 'write -q -P 1 0 200M' {image_of(vm)}")
+    on("node1", f"pvesr update {job} --rate 1 --schedule '*:*:0/10'")
     found = see("replica-late", vmid=vm)
     found.run_named("pvesr status", "node1")
     on("node1", f"pvesr update {job} --delete rate")
@@ -75,7 +77,8 @@ def synchronous():
 def damaged_replica():
     vm = ha_vm("node1", disk=LOCAL)
     job = replicate(vm)
-    on("node2", f"touch -r {image_of(vm)} /run/{vm}; echo damage | dd of={image_of(vm)} conv=notrunc; touch -r /run/{vm} {image_of(vm)}")
+    image = image_of(vm)
+    on("node2", f"touch -r {image} /run/{vm}; echo damage | dd of={image} conv=notrunc; touch -r /run/{vm} {image}")
     on("node1", f"! pvesr verify {job}")
     found = see("recovery-at-risk", vmid=vm)
     until("node1", f"pvesr run {job}")

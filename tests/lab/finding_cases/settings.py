@@ -1,5 +1,9 @@
 """Findings about storages, security settings, and damaged files."""
-from finding_proof import *
+import time
+from pathlib import Path
+
+from finding_proof import (NODES, case, config_of, current, dir_storage, edit, expect, idle_vm, lab, needs, notifications,
+                           on, see, undo, write)
 
 STATE = "/var/lib/quorate"
 
@@ -35,7 +39,8 @@ def storage_sharing():
 @case("vms", "storage-space/shared")
 def full_share():
     path = "/var/lib/vz/full"
-    on("node3", f"mount --mkdir -t tmpfs -o size=1m full {path}; pvesm add dir full --path {path} --nodes node3 --shared 1; ! cat /dev/zero > {path}/filler")
+    on("node3", f"mount --mkdir -t tmpfs -o size=1m full {path}")
+    on("node3", f"pvesm add dir full --path {path} --nodes node3 --shared 1; ! cat /dev/zero > {path}/filler")
     undo("node3", "pvesm remove full")
     found = see("storage-space/shared", subject="full")
     on("node3", f"rm {path}/filler")
@@ -55,7 +60,8 @@ def other_medium():
 
 @case("files", "storage-unmarked")
 def unmarked():
-    on("node1", r"printf '\ndir: typed\n\tpath /var/lib/vz/typed\n\tcontent images\n\tnodes node1\n' >> /etc/pve/storage.cfg")
+    on("node1", r"printf '\ndir: typed\n\tpath /var/lib/vz/typed\n\tcontent images\n\tnodes node1\n'"
+                " >> /etc/pve/storage.cfg")
     undo("node1", "pvesm remove typed")
     found = see("storage-unmarked", storage="typed")
     found.run_named("pvesm adopt")
@@ -82,7 +88,8 @@ def links():
 
 @case("vms", "unencrypted", "unencrypted/replication")
 def unencrypted():
-    on("node1", "pvesh set /cluster/options --migration type=insecure,network=10.77.0.0/24 --migration_unsecure 1 --replication type=insecure")
+    on("node1", "pvesh set /cluster/options --migration type=insecure,network=10.77.0.0/24 --migration_unsecure 1 "
+                "--replication type=insecure")
     undo("node1", "pvesh set /cluster/options --delete migration,replication")
     see("unencrypted").run().ends(becomes="unencrypted/replication")
     see("unencrypted/replication").fix()
@@ -92,20 +99,22 @@ def unencrypted():
 @case("vms", "unencrypted-realm", "unverified-realm")
 def realms():
     needs("slapd")
-    write("node1", "/run/slapd/conf", "TLSCertificateFile /etc/pve/local/pve-ssl.pem\nTLSCertificateKeyFile /etc/pve/local/pve-ssl.key\n"
-          "pidfile /run/slapd/pid\n")
+    write("node1", "/run/slapd/conf", "TLSCertificateFile /etc/pve/local/pve-ssl.pem\n"
+          "TLSCertificateKeyFile /etc/pve/local/pve-ssl.key\npidfile /run/slapd/pid\n")
     on("node1", "slapd -f /run/slapd/conf -h ldap://10.77.0.1:3890")
     undo("node1", "kill $(cat /run/slapd/pid)")
-    for row, name, options in (("unencrypted-realm", "plain", "--mode ldap"), ("unverified-realm", "trusting", "--verify 0")):
-        on("node1", f"pveum realm add {name} --type ldap --server1 10.77.0.1 --port 3890 --base_dn dc=example --user_attr uid "
-                    f"--capath /etc/pve/pve-root-ca.pem {options}")
+    for row, name, options in (("unencrypted-realm", "plain", "--mode ldap"),
+                               ("unverified-realm", "trusting", "--verify 0")):
+        on("node1", f"pveum realm add {name} --type ldap --server1 10.77.0.1 --port 3890 --base_dn dc=example "
+                    f"--user_attr uid --capath /etc/pve/pve-root-ca.pem {options}")
         see(row, name=name).fix()
 
 
 def make_certificate(node, name, hours_left, signer="--generate-self-signed"):
     """Creates /run/NAME.pem for the key /run/NAME.key, which it creates if there is none."""
     end = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(time.time() + 3600 * hours_left))
-    write(node, f"/run/{name}.template", f'cn = {node}\nactivation_date = "2020-01-01 00:00:00 UTC"\nexpiration_date = "{end}"\ntls_www_server\n')
+    write(node, f"/run/{name}.template",
+          f'cn = {node}\nactivation_date = "2020-01-01 00:00:00 UTC"\nexpiration_date = "{end}"\ntls_www_server\n')
     on(node, f"""cd /run; [ -e {name}.key ] || certtool --generate-privkey --key-type ecdsa --outfile {name}.key
         certtool {signer} --load-privkey {name}.key --template {name}.template --outfile {name}.pem""")
 
@@ -152,7 +161,8 @@ def fence_file():
     path = "/etc/pve/ha/fence.cfg"
     write("node1", path, "# no devices\n")
     undo("node1", f"rm {path}")
-    for row, line in (("fence-device/invalid", "device"), ("fence-device/doubtful", "device ipmi fence_ipmilan\nconnect ipmi node=node9")):
+    for row, line in (("fence-device/invalid", "device"),
+                      ("fence-device/doubtful", "device ipmi fence_ipmilan\nconnect ipmi node=node9")):
         write("node1", path, f"# no devices\n{line}\n")
         see(row).fix()
 
@@ -168,7 +178,8 @@ def records():
     removed("damaged-record", "/etc/pve/priv/cluster-shutdown.json", '{"st', "priv/cluster-shutdown.json")
     removed("damaged-record/node", f"{STATE}/join.json", '{"st', f"{STATE}/join.json")
     removed("newer-record", f"{STATE}/twins/999.json", '{"format-version":99}', f"{STATE}/twins/999.json")
-    write("node2", f"{STATE}/join.json", '{"step":"request","host":"127.0.0.1","fingerprint":"00","node":"node2","secret":"old","leaves":true}')
+    write("node2", f"{STATE}/join.json",
+          '{"step":"request","host":"127.0.0.1","fingerprint":"00","node":"node2","secret":"old","leaves":true}')
     see("obsolete-membership-record").fix()
 
 
@@ -213,9 +224,12 @@ def renamed_nic():
 
 @case("files", "sdn")
 def zone_without_bridge():
-    on("node1", """pvesh create /cluster/sdn/zones --zone tagged --type vlan --bridge vmbr9 --nodes node1
-        pvesh create /cluster/sdn/vnets --vnet ten --zone tagged --tag 10; pvesh set /cluster/sdn || true""")
+    bridge = "ip link add vmbr9 up type bridge vlan_filtering 1"
+    on("node1", f"""{bridge}; pvesh create /cluster/sdn/zones --zone tagged --type vlan --bridge vmbr9 --nodes node1
+        pvesh create /cluster/sdn/vnets --vnet ten --zone tagged --tag 10; pvesh set /cluster/sdn""")
     undo("node1", "pvesh delete /cluster/sdn/vnets/ten; pvesh delete /cluster/sdn/zones/tagged; pvesh set /cluster/sdn")
+    idle_vm("node1", "--net0 virtio,bridge=ten", start=True)  # only a zone in use counts
+    on("node1", "ip link delete vmbr9")
     found = see("sdn", node="node1")
-    on("node1", "ip link add vmbr9 up type bridge vlan_filtering 1")
+    on("node1", bridge)
     found.fix()

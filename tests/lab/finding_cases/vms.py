@@ -1,5 +1,9 @@
 """Findings about one VM: HA, locks, disks and confinement."""
-from finding_proof import *
+import re
+
+from finding_catalogue import named_commands
+from finding_proof import (HERE, IDLE, case, config_of, dir_storage, edit, expect, get, ha_vm, idle_vm, new_vmid, on, see,
+                           undo, until)
 
 IMAGES = "/var/lib/vz/images"
 
@@ -99,7 +103,8 @@ def full_storage():
     # This boot sector keeps writing to its disk.
     on("node1", f"""cd {path}; as --32 -o counter.o {HERE}/../host/bed/counter.s
         ld -m elf_i386 -e 0x7c00 -Ttext 0x7c00 --oformat binary -o disk counter.o; truncate -s 1M disk
-        qm create {vm} --memory 16 --vga none --virtio0 {path}/disk,format=raw,iops_wr=5; ! cat /dev/zero > filler; qm start {vm}""")
+        qm create {vm} --memory 16 --vga none --virtio0 {path}/disk,format=raw,iops_wr=5
+        ! cat /dev/zero > filler; qm start {vm}""")
     paused, space = see("vm-paused/io-error", vmid=vm), see("storage-space", subject="small")
     on("node1", f"rm {path}/filler")
     paused.ends()
