@@ -101,6 +101,11 @@ export const storages = sorted(
 );
 
 export const guestOf = (vmid: number) => resources.value.get(`qemu/${vmid}`) ?? resources.value.get(`lxc/${vmid}`);
+/** The name that a user has given a VM. One without is listed as "VM 100". */
+export function givenName(vmid: number | undefined): string | undefined {
+    const name = vmid === undefined ? undefined : guestOf(vmid)?.name;
+    return name === `VM ${vmid}` ? undefined : name;
+}
 /** @sid: "vm:100" */
 export const guestOfSid = (sid: string) => guestOf(Number(sid.replace(/^\w+:/, '')));
 export const sidText = (sid: string) => `${sid} ${guestOfSid(sid)?.name ?? ''}`.trim();

@@ -14,7 +14,7 @@ import {
 } from '../core/safety.ts';
 import { listText } from '../core/sentence.ts';
 import { dateTime, later } from '../core/text.ts';
-import { guestOf, serverVerdict, verdict } from '../live/store.ts';
+import { givenName, serverVerdict, verdict } from '../live/store.ts';
 import { Button, openProblem } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Icon, type IconName } from '../parts/icon.tsx';
@@ -105,9 +105,9 @@ function Advice({ of: finding }: { of: Finding }) {
                     </a>
                 )}
             </small>
+            {command && node && <small class="detail">{t('Run on {node}:', { node })}</small>}
             {command && (
                 <small class="detail command">
-                    {node && <span>{t('Run on {node}:', { node })}</span>}
                     <code>{command}</code>
                     <Button
                         kind="quiet"
@@ -156,7 +156,7 @@ function Row({ finding, isMember }: { finding: Finding; isMember?: boolean }) {
     const [isOpen, setOpen] = useState(false);
     const { id, severity, accepted, same, vmid } = finding;
     const off = !may('Sys.Modify') && t('This needs Sys.Modify on /');
-    const name = vmid !== undefined && !same && guestOf(vmid)?.name;
+    const name = !same && givenName(vmid);
     const others = othersText(finding);
     const change = () => (accepted ? void reopen(finding).catch(openProblem) : accept(finding));
     return (
@@ -164,7 +164,7 @@ function Row({ finding, isMember }: { finding: Finding; isMember?: boolean }) {
             <div>
                 <State of={accepted ? 'idle' : SHAPES[severity]} text={sentenceOf(finding)} />
                 {name && <span class="muted"> ({name})</span>}
-                {others && <p>{others}</p>}
+                {others && <p class="detail">{others}</p>}
                 {!(isMember && vmid !== undefined) && <Advice of={finding} />}
             </div>
             {!accepted && <Fix of={finding} />}

@@ -97,6 +97,7 @@ export function Caution({ fix }: { fix?: (of: Statement, onChosen: () => void) =
     if (!caution.value) return null;
     const { text, statements, at } = caution.value;
     const close = () => (caution.value = undefined);
+    const rest = text.split('\n').map(said).join('; ');
     return (
         <div class="banner warn caution" role="alert">
             <Icon name="warn" />
@@ -107,7 +108,7 @@ export function Caution({ fix }: { fix?: (of: Statement, onChosen: () => void) =
                         {fix?.(statement, close)}
                     </li>
                 ))}
-                {text && <li>{t('Done at {time}, but: {text}', { time: clock(at), text: said(text) })}</li>}
+                {text && <li>{t('Done at {time}, but: {text}', { time: clock(at), text: rest })}</li>}
             </ul>
             <Button onClick={close}>{t('Understood')}</Button>
         </div>

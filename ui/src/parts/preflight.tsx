@@ -1,7 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import { announced, call } from '../api/call.ts';
 import type { Statement } from '../core/safety.ts';
-import { guestOf } from '../live/store.ts';
+import { givenName } from '../live/store.ts';
 import { sentenceOf, t } from '../words/words.ts';
 import { First, useLoad } from './page.tsx';
 import { State } from './status.tsx';
@@ -32,7 +32,7 @@ const SHAPES: Record<string, string> = { 'vm-migrates': 'migrate', unknown: 'unk
 const SEVERITIES = { fault: 'error', warning: 'warn', info: 'idle' };
 
 function Line({ of: one }: { of: Consequence }) {
-    const name = one.vmid !== undefined && guestOf(one.vmid)?.name;
+    const name = givenName(one.vmid);
     /* An older release sends no case, and some kinds also have a row for the verdict. */
     const text = sentenceOf({ case: 'preflight', ...one });
     return (
