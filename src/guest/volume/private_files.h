@@ -4,8 +4,8 @@
 
 /*
  * A qcow2 image can name a backing or data file that root opens only for a VM with `confine: 0`
- * (storage/files/confined_images.h). These checks read the headers as a start does, so they need a node
- * that has the images. A confined QEMU also cannot use an image on a FUSE mount without
+ * (storage/files/confined_images.h). These checks read the headers as a start does, so they need a
+ * node that has the images. A confined QEMU also cannot use an image on a FUSE mount without
  * allow_other.
  */
 

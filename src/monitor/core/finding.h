@@ -44,7 +44,8 @@ JsonObject *finding_append(JsonArray *list, const Finding *finding);
 void finding_reword(JsonObject *finding);
 
 /** finding_facts_text: (transfer full): the kind of @finding, and those of its facts that are among
- *  @names, or that are not; "case" counts as a fact. It does not depend on any wording of the catalogue. */
+ *  @names, or that are not; "case" counts as a fact. It does not depend on any wording of the
+ * catalogue. */
 char *finding_facts_text(JsonObject *finding, const char *names, bool are_wanted);
 
 /** finding_identity: (transfer full): finding_facts_text() for its VM and its row's identity */

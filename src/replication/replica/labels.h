@@ -2,8 +2,8 @@
 #include "replication/core/replica.h"
 #include "storage/storage.h"
 
-/* G2: the position of a copy, as it is stored with each of its volumes (storage/volume/label.h). The
- * record of the copy lists the labels that it expects. It may be ahead of them. */
+/* G2: the position of a copy, as it is stored with each of its volumes (storage/volume/label.h).
+ * The record of the copy lists the labels that it expects. It may be ahead of them. */
 
 typedef struct {
     bool present;   /* the volume exists */

@@ -21,7 +21,8 @@
  *
  * 1. The set's record gets a row, and the volume is renamed.
  * 2. The replica's record lists the old name as an incomplete volume of its own.
- * 3. That volume is created from the renamed one: as a fork (storage/volume/fork.h), or else as a copy.
+ * 3. That volume is created from the renamed one: as a fork (storage/volume/fork.h), or else as a
+ * copy.
  *
  * The set is `unfinished` until the replica is complete. A run that finds such a set continues it,
  * so that a power cut neither splits the VM's disks over two sets nor causes a full transfer.

@@ -4,8 +4,8 @@
 /*
  * Write access to the files of a trusted storage equals root access: its links are followed,
  * and its hook scripts run as they are. Without the option `trusted`, a storage is trusted unless
- * it is on a share (storage/files/trust.h). It gets `trusted 0` when another user than root decides where
- * its files come from.
+ * it is on a share (storage/files/trust.h). It gets `trusted 0` when another user than root decides
+ * where its files come from.
  */
 
 /* The option `trusted`, in rising order. */

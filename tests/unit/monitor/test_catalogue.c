@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/node_condition.h"
+#include "monitor/core/catalogue.h"
 #include "monitor/core/finding.h"
 #include "monitor/core/groups.h"
 #include "monitor/core/sentence.h"

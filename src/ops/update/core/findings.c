@@ -11,12 +11,12 @@ constexpr int NAMED_MAX = 3;
 static char *
 key_of(JsonObject *finding)
 {
-    g_autofree char *facts =
-        finding_facts_text(finding,
-                           json_object_has_member(finding, "vmid")
-                               ? "vmid"
-                               : "case node nodes storage job domain bridge daemon file name subject",
-                           true);
+    g_autofree char *facts = finding_facts_text(
+        finding,
+        json_object_has_member(finding, "vmid")
+            ? "vmid"
+            : "case node nodes storage job domain bridge daemon file name subject",
+        true);
 
     return g_strconcat(q_json_string(finding, "severity", ""), " ", facts, nullptr);
 }
