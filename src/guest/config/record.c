@@ -1,5 +1,7 @@
 #include "guest/config/record.h"
 #include <string.h>
+#include "base/hold_id.h"
+#include "guest/config/down.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/writes.h"
@@ -42,15 +44,28 @@ guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GError **e
     return true;
 }
 
+void
+guest_record_note_down(CfsClient *cfs, uint32_t vmid, const GuestRecord *record)
+{
+    if (record->kind == GUEST_RECORD_DEAD && !q_is_hold_id(record->start_id)) {
+        guest_down_record(cfs, vmid, record->node, GUEST_DOWN_WITH_NODE);
+    }
+}
+
 bool
 guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error)
 {
     CfsTxn *txn = cfs_txn_new();
     g_autoptr(GError) failed = NULL;
+    g_auto(GuestRecord) record = {};
+    bool is_known = guest_record_read(cfs, vmid, &record, nullptr);
 
     cfs_txn_if_dead(txn, vmid);
     cfs_txn_run_clear(txn, vmid);
     if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
+        if (is_known) {
+            guest_record_note_down(cfs, vmid, &record);
+        }
         return true;
     }
     if (g_error_matches(failed, Q_ERROR, Q_ERROR_CONFLICT)) {

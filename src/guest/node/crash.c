@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <syslog.h>
 #include <unistd.h>
+#include "guest/config/down.h"
 #include "notify/notify.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -90,25 +91,33 @@ guest_crash_cause(int status, bool oom, const char *output)
     return g_string_free(text, FALSE);
 }
 
+typedef struct {
+    uint32_t vmid;
+    NotifyEvent *event; /* (nullable) */
+} Crash;
+
 static gpointer
 submit(gpointer data)
 {
-    NotifyEvent *event = data;
+    g_autofree Crash *crash = data;
+    g_autoptr(NotifyEvent) event = crash->event;
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-lrmd", NULL);
     g_autoptr(GError) error = NULL;
 
-    if (cfs != NULL) {
+    if (cfs != nullptr && !guest_running(crash->vmid)) {
+        guest_down_record(cfs, crash->vmid, cfs_client_node(cfs), GUEST_DOWN_CRASHED);
+    }
+    if (cfs != NULL && event != nullptr) {
         cfs_log(cfs, LOG_ERR, "qemu", "root@pam", event->title);
     }
-    if (!notify_submit(event, &error)) {
+    if (event != nullptr && !notify_submit(event, &error)) {
         q_warn("%s", error->message);
     }
-    notify_event_free(event);
     return NULL;
 }
 
-void
-guest_crash_report(uint32_t vmid, const char *cause)
+static NotifyEvent *
+event_new(uint32_t vmid, const char *cause)
 {
     g_autofree char *node = q_node_name();
     g_autofree char *id = g_strdup_printf("%u", vmid);
@@ -120,5 +129,13 @@ guest_crash_report(uint32_t vmid, const char *cause)
     NotifyEvent *event = notify_event_new("vm-crashed", node, NOTIFY_ERROR, title, body);
 
     notify_event_set_field(event, "vmid", id);
-    g_thread_unref(g_thread_new("crash-report", submit, event));
+    return event;
+}
+
+void
+guest_crash_report(uint32_t vmid, const char *cause, bool notifies)
+{
+    Crash crash = { vmid, notifies ? event_new(vmid, cause) : nullptr };
+
+    g_thread_unref(g_thread_new("crash-report", submit, g_memdup2(&crash, sizeof crash)));
 }

@@ -17,5 +17,6 @@ char *guest_crash_cause(int status, bool oom, const char *output);
 /** guest_crash_output: (transfer full) (nullable): the end of what the VM's QEMU printed */
 char *guest_crash_output(uint32_t vmid);
 
-/** guest_crash_report: logs and notifies it, in a thread of its own */
-void guest_crash_report(uint32_t vmid, const char *cause);
+/** guest_crash_report: records that the VM is down, and with @notifies logs and notifies that, in a
+ *  thread of its own */
+void guest_crash_report(uint32_t vmid, const char *cause, bool notifies);

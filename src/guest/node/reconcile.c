@@ -118,8 +118,11 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     guest_remove_traces(&call);
     /* @run was read without the lock: a task may have removed it, and run the hook. */
     g_auto(GuestRecord) record = { 0 };
-    if (guest_record_read(cfs, run->vmid, &record, error)
-        && guest_record_remove(cfs, run->vmid, run->start_id, error)) {
+    if (!guest_record_read(cfs, run->vmid, &record, error)) {
+        return;
+    }
+    guest_record_note_down(cfs, run->vmid, &record);
+    if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
         gate_tidy(GATE_UNGUARDED, run->vmid);
         gate_tidy(run->guard, run->vmid);
         if (record.kind == GUEST_RECORD_NONE || g_strcmp0(record.start_id, run->start_id) == 0) {

@@ -355,11 +355,12 @@ report_crash(GuestWatch *watch, uint32_t vmid, int status)
     gpointer key = GUINT_TO_POINTER(vmid), last_s;
 
     q_warn("QEMU of VM %u ended unexpectedly: %s", vmid, cause);
-    if (!g_hash_table_lookup_extended(watch->reported, key, NULL, &last_s)
-        || now_s - GPOINTER_TO_UINT(last_s) >= CRASH_REPORT_S) {
+    bool notifies = !g_hash_table_lookup_extended(watch->reported, key, NULL, &last_s)
+                    || now_s - GPOINTER_TO_UINT(last_s) >= CRASH_REPORT_S;
+    if (notifies) {
         g_hash_table_insert(watch->reported, key, GUINT_TO_POINTER(now_s));
-        guest_crash_report(vmid, cause);
     }
+    guest_crash_report(vmid, cause, notifies);
 }
 
 static void

@@ -230,6 +230,7 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtr
                                 start_id, build_run_update, &run, &failed)
         || (g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
             && was_committed_after_all(call, start_id))) {
+        guest_record_note_down(call->cfs, call->vmid, record); /* the start may still fail */
         return true;
     }
     return q_propagate_error(error, &failed);

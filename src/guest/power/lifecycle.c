@@ -1,6 +1,7 @@
 #include "guest/power/lifecycle.h"
 #include <signal.h>
 #include <unistd.h>
+#include "guest/config/down.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
 #include "guest/device/agent.h"
@@ -220,6 +221,9 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
     }
     if (running) {
         apply_pending(call);
+    }
+    if (call->cfs != nullptr) {
+        guest_down_forget(call->cfs, call->vmid);
     }
     return true;
 }

@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/config/cluster_shutdown.h"
+#include "guest/config/down.h"
 #include "guest/config/host.h"
 #include "guest/config/import_hold.h"
 #include "guest/config/sync.h"
@@ -947,6 +948,9 @@ guest_start(const GuestCall *call, GError **error)
         gate_leave(start.outside, NULL);
         gate_notes_end_task(call->vmid);
         gate_tidy(call->generation, call->vmid);
+    }
+    if (done) {
+        guest_down_forget(call->cfs, call->vmid);
     }
     return done;
 }

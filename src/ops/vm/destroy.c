@@ -3,6 +3,7 @@
 #include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
+#include "guest/config/down.h"
 #include "guest/config/volume_claims.h"
 #include "guest/device/hook.h"
 #include "guest/operation/restore_guard.h"
@@ -185,6 +186,7 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     if (!mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
         return false;
     }
+    guest_down_forget(cfs, vmid);
     g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
     if (guest_disks_free(set, cfs, owned, ops_say, ops) > 0) {
         ops_warn(ops, "some disks of VM %u remain. Delete them later with: pvesm free VOLUME",
