@@ -37,6 +37,8 @@ static const OwnMount own_mounts[] = {
     /* A host's sendmail is the machine's: its mail must not reach the machine's queue or mailboxes. */
     { "tmpfs",   "/var/spool",        "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
     { "tmpfs",   "/var/mail",         "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
+    /* The verdict advises this directory for the archives that hold the cluster's keys. */
+    { "tmpfs",   "/var/backups",      "mode=0755,size=64m",  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
     { "tmpfs",   "/var/lib/corosync", "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC },
 };
 /* clang-format on */
