@@ -10,10 +10,14 @@
 
 enum { INTERVAL_MS = 6 * 3600 * 1000 };
 
+constexpr int RETRY_MS = 10 * 60 * 1000; /* after a storage could not be read */
+constexpr int64_t SEEN_RENEWAL_S = 3600; /* a younger record is not written again */
+
 typedef struct {
     CfsClient *cfs;
     StorageSet *set;
     GHashTable *listings; /* storage ID -> its backups, or NULL if it cannot be read */
+    GArray *seen;         /* uint32_t: the VMs whose record is to be renewed */
 } Audit;
 
 static void
@@ -98,14 +102,15 @@ is_checked_here(const Audit *audit, const BackupAge *age)
     return g_strcmp0(is_local ? age->writer : age->node, cfs_client_node(audit->cfs)) == 0;
 }
 
-static void
+/* Returns: whether its storage could be read */
+static bool
 check_vm(const Audit *audit, const BackupAge *age)
 {
     const GPtrArray *backups = backups_on(audit, age->storage);
     g_autoptr(GError) error = NULL;
 
     if (backups == NULL) {
-        return;
+        return false;
     }
     int64_t found_s = newest_s(backups, age);
     if (found_s < age->made_s) {
@@ -115,26 +120,31 @@ check_vm(const Audit *audit, const BackupAge *age)
     if (found_s != age->last_s
         && !backup_record_found(audit->cfs, age->vmid, age->made_s, found_s, &error)) {
         q_warn("VM %u: cannot record the time of its newest backup: %s", age->vmid, error->message);
+    } else if (q_clock_wall_s() - MAX(age->made_s, q_json_int(age->place, BACKUP_PLACE_SEEN, 0))
+               > SEEN_RENEWAL_S) {
+        g_array_append_val(audit->seen, age->vmid);
     }
+    return true;
 }
 
 static bool
-check_all(CfsClient *cfs, GError **error)
+check_all(CfsClient *cfs, bool *is_complete, GError **error)
 {
     g_autoptr(GPtrArray) ages = backup_ages(cfs, error);
     g_autoptr(StorageSet) set = ages != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GHashTable) listings =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, listing_free);
-    Audit audit = { cfs, set, listings };
+    g_autoptr(GArray) seen = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    Audit audit = { cfs, set, listings, seen };
 
     for (guint i = 0; set != NULL && i < ages->len; i++) {
         const BackupAge *age = ages->pdata[i];
 
-        if (age->storage != NULL && is_checked_here(&audit, age)) {
-            check_vm(&audit, age);
+        if (age->storage != NULL && is_checked_here(&audit, age) && !check_vm(&audit, age)) {
+            *is_complete = false;
         }
     }
-    return set != NULL;
+    return set != NULL && backup_record_seen(cfs, seen, q_clock_wall_s(), error);
 }
 
 /* Returns: (transfer full): a text that changes with the damage recorded for any restic storage */
@@ -178,11 +188,13 @@ check_if_due(JobRun *run, GError **error)
         && q_clock_mono_ms() < checked->until_ms) {
         return true;
     }
-    if (!check_all(run->cfs, error)) {
+    bool is_complete = true;
+    if (!check_all(run->cfs, &is_complete, error)) {
         return false;
     }
     g_free(checked->damage);
-    *checked = (Checked){ g_steal_pointer(&damage), version, q_clock_mono_ms() + INTERVAL_MS };
+    *checked = (Checked){ g_steal_pointer(&damage), version,
+                          q_clock_mono_ms() + (is_complete ? INTERVAL_MS : RETRY_MS) };
     return true;
 }
 

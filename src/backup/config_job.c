@@ -202,8 +202,8 @@ void
 config_job_report(CfsClient *cfs, const QSection *job, int64_t run_s, const char *cause)
 {
     g_autoptr(GHashTable) options = options_of(job);
-    g_autofree char *text =
-        g_strdup_printf("node '%s' " CONFIG_JOB_FAILED ": %s", cfs_client_node(cfs), cause);
+    g_autofree char *text = g_strdup_printf("node '%s' cannot back up the configuration: %s",
+                                            cfs_client_node(cfs), cause);
 
     backup_report_failure(q_section_id(job), options, text);
     for (int try = 0; try < RECORD_TRIES; try++) {
@@ -214,6 +214,7 @@ config_job_report(CfsClient *cfs, const QSection *job, int64_t run_s, const char
         if (state == NULL || state->run_s != run_s) {
             return;
         }
+        backup_job_state_fail_step(state, BACKUP_STEP_CONFIGURATION);
         backup_job_state_fail_run(state, text);
         if (backup_job_state_write(cfs, q_section_id(job), state, version, NULL)) {
             return;

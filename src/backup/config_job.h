@@ -9,7 +9,6 @@
  */
 #define CONFIG_JOB_METHOD "backup_job_config"
 #define CONFIG_JOB_TASK "cfgbackup"
-#define CONFIG_JOB_FAILED "cannot back up the configuration"
 
 /** config_job_check_directory: refuses one that a change of a storage could redirect. */
 [[nodiscard]] bool config_job_check_directory(CfsClient *cfs, const char *directory,

@@ -342,6 +342,36 @@ backup_record_found(CfsClient *cfs, uint32_t vmid, int64_t made_s, int64_t found
                       error);
 }
 
+typedef struct {
+    const GArray *vmids;
+    int64_t time_s;
+} Seen;
+
+static char *
+change_seen(const char *text, gpointer data, GError **error)
+{
+    const Seen *seen = data;
+    g_autoptr(JsonObject) times = q_json_parse_object(text, -1, nullptr);
+    JsonObject *places = times != nullptr ? q_json_object(times, BACKUP_SUCCESS_PLACES) : nullptr;
+
+    for (guint i = 0; places != nullptr && i < seen->vmids->len; i++) {
+        g_autofree char *id = g_strdup_printf("%u", g_array_index(seen->vmids, uint32_t, i));
+        JsonObject *place = q_json_object(places, id);
+
+        if (place != nullptr) {
+            json_object_set_int_member(place, BACKUP_PLACE_SEEN, seen->time_s);
+        }
+    }
+    return places != nullptr ? backup_success_text(times, TREE_FILE_MAX) : g_strdup(text);
+}
+
+bool
+backup_record_seen(CfsClient *cfs, const GArray *vmids, int64_t time_s, GError **error)
+{
+    return vmids->len == 0
+           || cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_seen, &(Seen){ vmids, time_s }, error);
+}
+
 bool
 backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error)
 {

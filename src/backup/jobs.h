@@ -55,6 +55,12 @@ bool backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const c
 bool backup_record_found(CfsClient *cfs, uint32_t vmid, int64_t made_s, int64_t found_s,
                          GError **error);
 
+/* In an entry of BACKUP_SUCCESS_PLACES: when a node last compared it with its storage. */
+#define BACKUP_PLACE_SEEN "seen"
+
+/** backup_record_seen: @vmids: (element-type uint32_t) */
+bool backup_record_seen(CfsClient *cfs, const GArray *vmids, int64_t time_s, GError **error);
+
 bool backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error);
 bool backup_has_config_success(CfsClient *cfs);
 

@@ -342,7 +342,12 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
         if (strcmp(backup->mark, "remove") == 0
             && strcmp(backup->volid, q_json_string(helper->request, "path", "")) != 0
             && is_of_this_vm(helper, backup->volid)) {
-            removed += remove_archive(files, backup->volid);
+            bool is_removed = remove_archive(files, backup->volid);
+
+            removed += is_removed;
+            if (!is_removed) {
+                json_object_set_boolean_member(helper->result, "unpruned", true);
+            }
         }
         helper->ticks++;
     }

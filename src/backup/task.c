@@ -417,6 +417,16 @@ backup_job_ready_vm(CfsClient *cfs, const char *job_id, uint32_t after)
 
 typedef enum { CLAIM, FINISH, INTERRUPT, FAIL_RUN } Change;
 
+/* (nullable): of the backup that has just ended */
+static const char *
+failed_step_of(const Run *run, uint32_t vmid)
+{
+    const BackupResult *last =
+        run->results->len > 0 ? run->results->pdata[run->results->len - 1] : nullptr;
+
+    return last != nullptr && last->vmid == vmid ? last->failed_step : nullptr;
+}
+
 /* @text: the node of a claim, or the failure. @refusal: (out): of a claim that is committed */
 static bool
 change_once(const Run *run, Change change, uint32_t vmid, const char *text, GError **refusal,
@@ -438,6 +448,7 @@ change_once(const Run *run, Change change, uint32_t vmid, const char *text, GErr
     } else if (change == FAIL_RUN) {
         backup_job_state_fail_run(state, text);
     } else {
+        backup_job_state_fail_step(state, failed_step_of(run, vmid));
         backup_job_state_finish(state, vmid, text);
     }
     return !pending || backup_job_state_write(run->cfs, run->task->job_id, state, version, error);

@@ -10,8 +10,9 @@ typedef struct {
     const char *job_id; /* (nullable): for the notification */
     bool may_allocate;  /* the caller has Datastore.Allocate on the storage */
     void (*print)(const char *line, gpointer data);
-    /** follow_up: the options verify, sync-to and rehearse, after each backup that has succeeded */
-    bool (*follow_up)(gpointer data, const BackupRequest *request, const BackupResult *result,
+    /** follow_up: the options verify, sync-to and rehearse, after each backup that has succeeded.
+     *  Sets the failed_step of @result. */
+    bool (*follow_up)(gpointer data, const BackupRequest *request, BackupResult *result,
                       GError **error);
     gpointer data;
 } BackupTask;

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "backup/cancel.h"
+#include "backup/core/job_state.h"
 #include "backup/core/progress.h"
 #include "backup/identity.h"
 #include "backup/host_options.h"
@@ -469,6 +470,9 @@ commit(Backup *backup, GError **error)
     }
     g_autoptr(JsonObject) result = backup_helper_call("commit", target, &watch, error);
     backup->result->path = result != NULL ? g_strdup(q_json_string(target, "path", "")) : NULL;
+    if (result != nullptr && q_json_bool(result, "unpruned", false)) {
+        backup->result->failed_step = BACKUP_STEP_RETENTION;
+    }
     return result != NULL;
 }
 

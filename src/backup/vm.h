@@ -19,8 +19,9 @@ typedef struct {
 typedef struct {
     uint32_t vmid;
     char *name;
-    char *failure;    /* NULL: the backup succeeded */
-    bool interrupted; /* it failed for a cause that will pass, such as HA or a migration */
+    char *failure;           /* NULL: the backup succeeded */
+    bool interrupted;        /* it failed for a cause that will pass, such as HA or a migration */
+    const char *failed_step; /* (nullable): a BACKUP_STEP_ word of core/job_state.h */
     int64_t started_s, duration_s;
     char *path; /* (nullable): of the archive */
     uint64_t size_bytes;

@@ -1,6 +1,7 @@
 #include "cli/verdict.h"
 #include <stdio.h>
 #include <string.h>
+#include "cli/evidence.h"
 #include "cli/node_lines.h"
 #include "ha/core/insight/admission_statements.h"
 #include "monitor/core/groups.h"
@@ -103,6 +104,11 @@ cli_show_verdict(const CliCall *call, JsonNode *answer)
     g_autofree char *text = cli_verdict_text(json_node_get_object(answer));
 
     fputs(text, stdout);
+    if (q_json_array(json_node_get_object(answer), "vms") != nullptr) {
+        g_autofree char *table = cli_evidence_text(json_node_get_object(answer));
+
+        printf("\n%s", table);
+    }
     return 0;
 }
 

@@ -27,7 +27,6 @@ UNPROVEN = {
     "stale-report/storages": "it lasts only until the first report of a daemon that has just started",
     "version/option": "it needs a node of an older release",
     "version/too-old": "it needs a node of an older release",
-    "vm-unprotected/ignored": "the CRM drops an ignored resource, so the row vm-unprotected appears instead",
     "vm-paused/corrupt": "no case yet; corrupt-disk.sh sees it",
     "vm-paused/disk-fault": "no case yet; renumbered-lun.sh sees it, and ends it",
 }

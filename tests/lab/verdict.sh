@@ -31,6 +31,13 @@ for command in "pvecm doctor" "ha-manager safety" "ha-manager what-if --fail nod
     within 60 prints_the_same $command; ok "$command prints the same to a pipe"
 done
 soon 60 at-risk "and /metrics follows" metric
+is "$(scrape node2 "$token")" '*quorate_verdict_kinds{*kind="vm-unprotected",severity="warning"} 1*' "with the kind"
+is "$(on node1 pvecm verdict --evidence 1)" "* 100 *running on node1, * s ago*" "the verdict lists its evidence on request"
+on node1 sh -c 'kill -KILL "$(cat /run/qemu-server/100.pid)"'
+soon 60 "qm start 100" "a VM that has crashed is named" finding vm-down .command
+on node1 qm start 100 > /dev/null
+same "$(finding vm-down)" "" "until it runs"
+soon 60 "?*" "and is unprotected again" finding vm-unprotected
 is "$(on node1 pvecm accept-finding vm-unprotected --reason ' ' 2>&1)" "*reason*must not be empty*" "accepting needs a reason"
 is "$(on node1 pvecm accept-finding vm-unprotected 0123456789 --reason x 2>&1; finding vm-unprotected .accepted)" \
     "*no finding has the ID or kind '0123456789'*null" "an unknown ID accepts nothing"
@@ -53,8 +60,9 @@ if [ "${2:-}" = short ]; then
 fi
 
 # --- each command ends its finding
-for node in $(lab_nodes); do on "$node" mount -t tmpfs backups /var/backups; done
-for kind in vm-stays-down no-backup-job no-backup no-config-backup config-not-backed-up watchdog-untested; do
+is "$(finding no-backup-job .command)" "pvesm add nfs *" "a local disk needs a storage outside its node"
+on node1 pvesm add dir nas --path /mnt/shared/nas --shared 1 --content backup
+for kind in no-config-backup config-not-backed-up vm-stays-down no-backup-job watchdog-untested; do
     own='select((.node // "node1") == "node1")'
     soon 60 "?*" "$kind has a command" finding $kind "$own | .command // empty"
     on node2 sh -c "$lab_said" > /dev/null 2>&1; ok "it succeeds: $lab_said"

@@ -225,8 +225,10 @@ recount_metrics(VmFilter *filter, char **lines)
 
         *line = value != nullptr && g_str_has_prefix(old, "pve_not_backed_up_total{")
                     ? g_strdup_printf("%.*s %d", (int)(value - old), old, uncovered)
-                : g_str_has_prefix(old, "quorate_verdict_findings{") ? g_strdup("")
-                                                                     : g_steal_pointer(&old);
+                : g_str_has_prefix(old, "quorate_verdict_findings{")
+                        || g_str_has_prefix(old, "quorate_verdict_kinds{")
+                    ? g_strdup("")
+                    : g_steal_pointer(&old);
     }
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "api/storage/site.h"
 #include "backup/cancel.h"
+#include "backup/core/job_state.h"
 #include "backup/options.h"
 #include "guest/config/file.h"
 #include "ops/site/child.h"
@@ -53,6 +54,7 @@ typedef struct {
     ApiCall *call;
     BackupLog *log;
     GString *failures;
+    BackupResult *result;
 } FollowUp;
 
 static void
@@ -74,7 +76,8 @@ is_cancelled(void)
 
 /* @path: below the node */
 static void
-run_task(FollowUp *follow_up, const char *what, const char *path, JsonObject *parameters)
+run_task(FollowUp *follow_up, const char *step, const char *what, const char *path,
+         JsonObject *parameters)
 {
     ApiCall *call = follow_up->call;
     g_autofree char *full = g_strdup_printf("/nodes/%s/%s", call->node, path);
@@ -93,6 +96,9 @@ run_task(FollowUp *follow_up, const char *what, const char *path, JsonObject *pa
         }
     }
     if (child.error != NULL) {
+        if (follow_up->failures->len == 0) {
+            follow_up->result->failed_step = step;
+        }
         g_string_append_printf(follow_up->failures, "%sits %s failed: %s",
                                follow_up->failures->len > 0 ? "; " : "", what,
                                child.error->message);
@@ -109,13 +115,12 @@ is_template(ApiCall *call, uint32_t vmid)
 
 /* One step's failure does not prevent the next: a copy is needed all the more. */
 bool
-api_follow_up_run(gpointer call, const BackupRequest *request, const BackupResult *result,
-                  GError **error)
+api_follow_up_run(gpointer call, const BackupRequest *request, BackupResult *result, GError **error)
 {
     const char *storage = backup_option(request->options, "storage");
     const char *target = backup_option(request->options, "sync-to");
     g_autoptr(GString) failures = g_string_new(NULL);
-    FollowUp follow_up = { call, request->log, failures };
+    FollowUp follow_up = { call, request->log, failures, result };
 
     if (storage == NULL && first_option(request->options) != NULL) {
         return q_set_error(error, Q_ERROR_INVALID,
@@ -126,21 +131,21 @@ api_follow_up_run(gpointer call, const BackupRequest *request, const BackupResul
         g_autofree char *path = g_strdup_printf("storage/%s/verify", storage);
         g_autoptr(JsonObject) parameters = q_json_with_int("vmid", result->vmid);
 
-        run_task(&follow_up, "verification", path, parameters);
+        run_task(&follow_up, BACKUP_STEP_VERIFICATION, "verification", path, parameters);
     }
     if (target != NULL) {
         g_autofree char *path = g_strdup_printf("storage/%s/sync", storage);
         g_autoptr(JsonObject) parameters = q_json_with_int("vmid", result->vmid);
 
         json_object_set_string_member(parameters, "target", target);
-        run_task(&follow_up, "sync", path, parameters);
+        run_task(&follow_up, BACKUP_STEP_COPY, "sync", path, parameters);
     }
     if (backup_option_bool(request->options, "rehearse") && !is_template(call, result->vmid)) {
         g_autoptr(JsonObject) parameters = q_json_with_int("vmid", result->vmid);
 
         json_object_set_string_member(parameters, "archive", result->path);
         json_object_set_int_member(parameters, "rehearse", 1);
-        run_task(&follow_up, "rehearsal", "qemu", parameters);
+        run_task(&follow_up, BACKUP_STEP_REHEARSAL, "rehearsal", "qemu", parameters);
     }
     return failures->len == 0 || q_set_error(error, Q_ERROR_IO, "%s", failures->str);
 }

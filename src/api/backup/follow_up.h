@@ -12,5 +12,5 @@
                                                   const char *storage, GError **error);
 
 /** api_follow_up_run: BackupTask.follow_up, with an ApiCall as its data */
-bool api_follow_up_run(gpointer call, const BackupRequest *request, const BackupResult *result,
+bool api_follow_up_run(gpointer call, const BackupRequest *request, BackupResult *result,
                        GError **error);

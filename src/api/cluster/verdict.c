@@ -29,22 +29,57 @@ hide_from_caller(ApiCall *call, JsonArray *findings)
     }
 }
 
-JsonObject *
-api_check_cluster(ApiCall *call, bool all, JsonObject **doctor, GError **error)
+static void
+hide_storage(ApiCall *call, JsonObject *evidence)
+{
+    JsonObject *backup = q_json_object(evidence, "backup");
+    const char *storage = backup != nullptr ? q_json_string(backup, "storage", nullptr) : nullptr;
+
+    if (storage != nullptr && !api_require(call, "Datastore.Audit", nullptr, "/storage/%s", storage)
+        && !api_require(call, "Datastore.AllocateSpace", nullptr, "/storage/%s", storage)) {
+        json_object_remove_member(backup, "storage");
+    }
+}
+
+/* @vms: (nullable) */
+static void
+hide_evidence(ApiCall *call, JsonArray *vms)
+{
+    for (guint i = vms != nullptr ? json_array_get_length(vms) : 0; i-- > 0;) {
+        JsonObject *vm = json_array_get_object_element(vms, i);
+
+        if (api_require(call, "VM.Audit", nullptr, "/vms/%u",
+                        (uint32_t)q_json_int(vm, "vmid", 0))) {
+            hide_storage(call, vm);
+        } else {
+            json_array_remove_element(vms, i);
+        }
+    }
+}
+
+typedef struct {
+    bool all, evidence;
+} VerdictArgs;
+
+static JsonObject *
+check_for_caller(ApiCall *call, const VerdictArgs *args, JsonObject **doctor, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
-    JsonObject *verdict = view != NULL ? verdict_check(cfs, view, error) : NULL;
+    JsonObject *verdict = view == nullptr  ? nullptr
+                          : args->evidence ? verdict_check_with_evidence(cfs, view, error)
+                                           : verdict_check(cfs, view, error);
 
     if (verdict == NULL) {
         return NULL;
     }
     JsonArray *findings = q_json_array(verdict, "findings");
     hide_from_caller(call, findings);
+    hide_evidence(call, q_json_array(verdict, "vms"));
     if (doctor != NULL) {
         *doctor = doctor_result(findings);
     }
-    if (!all) {
+    if (!args->all) {
         g_autoptr(JsonArray) groups = finding_groups(findings);
 
         json_object_set_array_member(verdict, "groups", findings_shorten(groups, LISTED_MAX));
@@ -53,13 +88,18 @@ api_check_cluster(ApiCall *call, bool all, JsonObject **doctor, GError **error)
     return verdict;
 }
 
-typedef struct {
-    bool all;
-} VerdictArgs;
+JsonObject *
+api_check_cluster(ApiCall *call, bool all, JsonObject **doctor, GError **error)
+{
+    return check_for_caller(call, &(VerdictArgs){ all }, doctor, error);
+}
 
 static const ApiParam verdict_params[] = {
     API_PARAM(VerdictArgs, all, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "List all findings, not only the first 20 of each kind, and no groups."),
+    API_PARAM(VerdictArgs, evidence, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Also list what is known about each VM: its status, restart, replicas and "
+                     "last backup."),
     { 0 },
 };
 
@@ -75,6 +115,7 @@ static const ApiColumn verdict_columns[] = {
     { "accepted", API_INTEGER, .doc = "Number of accepted findings." },
     { "findings", API_ANY,     .doc = "Each has id, kind, severity and text, and may have case, command, run-on, remedy, accepted, more, and facts such as node and vmid." },
     { "groups",   API_ANY,     .optional = true, .doc = "The findings again, with one entry and one command for those that differ only in their VM or node. Absent with all." },
+    { "vms",      API_ANY,     .optional = true, .doc = "With evidence: for each VM, the response of /cluster/verdict/vms/{vmid}." },
     { "time",     API_INTEGER, .renderer = "timestamp", .doc = "When the verdict was computed." },
     { "node",     API_STRING,  .doc = "The node that computed it." },
     { 0 },
@@ -84,7 +125,7 @@ static const ApiColumn verdict_columns[] = {
 static JsonNode *
 verdict_run(ApiCall *call, const void *data, GError **error)
 {
-    JsonObject *verdict = api_check_cluster(call, ((const VerdictArgs *)data)->all, NULL, error);
+    JsonObject *verdict = check_for_caller(call, data, nullptr, error);
 
     return verdict != NULL ? q_json_node_object(verdict) : NULL;
 }
@@ -99,6 +140,55 @@ const ApiMethod api_cluster_verdict = {
     .access = "perm(/, Sys.Audit)",
     .as_root = true,
     .run = verdict_run,
+};
+
+/* ------------------------------------------------------------------ one VM */
+
+typedef struct {
+    uint32_t vmid;
+} EvidenceArgs;
+
+/* clang-format off */
+static const ApiColumn evidence_columns[] = {
+    { "vmid",      API_INTEGER, .doc = "The VM." },
+    { "name",      API_STRING,  .optional = true, .doc = "Its name." },
+    { "node",      API_STRING,  .doc = "Its node." },
+    { "status",    API_STRING,  .doc = "running, stopped, unknown, or down if it should run or has stopped without a request." },
+    { "confirmed", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "When that was last confirmed." },
+    { "restart",   API_ANY,     .optional = true, .doc = "If its node failed now: the node that would restart it, and the loss of writes in seconds." },
+    { "replicas",  API_ANY,     .doc = "Each has job, node, usable, and the times of its data (time) and its last passed verification (verified)." },
+    { "backup",    API_ANY,     .optional = true, .doc = "Its last one: time, storage, when it was last seen there, whether it is verifiable, and when it was verified." },
+    { "time",      API_INTEGER, .renderer = "timestamp", .doc = "The present time of the node that responds." },
+    { 0 },
+};
+/* clang-format on */
+
+static JsonNode *
+evidence_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    ClusterView *view = cfs != nullptr ? api_view(call, error) : nullptr;
+    JsonObject *evidence =
+        view != nullptr ? verdict_evidence_of(cfs, view, ((const EvidenceArgs *)data)->vmid, error)
+                        : nullptr;
+
+    if (evidence == nullptr) {
+        return nullptr;
+    }
+    hide_storage(call, evidence);
+    return q_json_node_object(evidence);
+}
+
+static const ApiMethod api_cluster_verdict_vm = {
+    .verb = API_GET,
+    .path = "/cluster/verdict/vms/{vmid}",
+    .doc = "Report the evidence on which the verdict about one VM rests.",
+    .params = (const ApiParam[]){ API_PARAM(EvidenceArgs, vmid, API_VMID, .doc = "The VM."), {} },
+    .returns = API_OBJECT,
+    .columns = evidence_columns,
+    .access = "perm(/vms/{vmid}, VM.Audit)",
+    .as_root = true,
+    .run = evidence_run,
 };
 
 /* ------------------------------------------------------------------ acceptances */
@@ -190,5 +280,6 @@ const ApiMethod api_cluster_verdict_reopen = {
 };
 
 const ApiMethod *const api_cluster_verdict_methods[] = { &api_cluster_verdict,
+                                                         &api_cluster_verdict_vm,
                                                          &api_cluster_verdict_accept,
                                                          &api_cluster_verdict_reopen, NULL };

@@ -1,6 +1,7 @@
 #include "backup/core/job_state.h"
 #include <string.h>
 #include "base/json_fields.h"
+#include "base/property_string.h"
 
 enum {
     ERROR_MAX_CHARACTERS = 300,
@@ -14,6 +15,8 @@ static const QJsonField state_fields[] = {
     Q_JSON_FIELD(BackupJobState, succeeded, "succeeded", Q_FIELD_INT, .is_required = true),
     Q_JSON_FIELD(BackupJobState, failed, "failed", Q_FIELD_INT, .is_required = true),
     Q_JSON_FIELD(BackupJobState, first_error, "first-error", Q_FIELD_STRING),
+    Q_JSON_FIELD(BackupJobState, failing_steps, "failing-steps", Q_FIELD_STRING),
+    Q_JSON_FIELD(BackupJobState, failed_steps, "failed-steps", Q_FIELD_STRING),
     Q_JSON_FIELD(BackupJobState, result, "result", Q_FIELD_STRING),
     { 0 },
 };
@@ -129,12 +132,24 @@ count_failure(BackupJobState *state, uint32_t vmid, const char *failure)
 static void
 conclude(BackupJobState *state)
 {
+    g_free(state->failed_steps);
+    state->failed_steps = g_strdup(state->failing_steps);
     g_free(state->result);
     state->result = state->failed == 0
                         ? g_strdup(state->first_error != NULL ? state->first_error : "OK")
                         : g_strdup_printf("%d of %d backups failed; %s", state->failed,
                                           state->failed + state->succeeded,
                                           state->first_error != NULL ? state->first_error : "");
+}
+
+void
+backup_job_state_fail_step(BackupJobState *state, const char *step)
+{
+    if (step == nullptr || q_is_word_of(state->failing_steps ?: "", step)) {
+        return;
+    }
+    g_autofree char *before = state->failing_steps;
+    state->failing_steps = g_strjoin(" ", step, before, nullptr);
 }
 
 void
@@ -294,6 +309,7 @@ backup_job_state_advance(BackupJobState *state, const BackupJobClock *clock)
     if (!missed || clock->repeat_missed) {
         return BACKUP_JOB_DUE;
     }
+    g_clear_pointer(&state->failed_steps, g_free);
     g_free(state->result);
     state->result =
         g_strdup("a run was missed: no node with quorum ran quorate-schedd when it was due");
@@ -338,6 +354,7 @@ backup_job_state_begin(BackupJobState *state, GArray *vmids, GHashTable *online,
     state->run_s = now_s;
     state->succeeded = state->failed = 0;
     g_clear_pointer(&state->first_error, g_free);
+    g_clear_pointer(&state->failing_steps, g_free);
     if (vmids->len == 0 && overdue->len == 0) {
         conclude(state);
     }

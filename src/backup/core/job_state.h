@@ -13,6 +13,13 @@ enum {
     BACKUP_GRACE_S = 600, /* a node that fails during a run may continue it within this time */
 };
 
+/* The steps of a run, besides the backups themselves. These words are stored. */
+#define BACKUP_STEP_VERIFICATION "verification"
+#define BACKUP_STEP_COPY "copy"
+#define BACKUP_STEP_REHEARSAL "rehearsal"
+#define BACKUP_STEP_RETENTION "retention" /* its failure leaves the result "OK" */
+#define BACKUP_STEP_CONFIGURATION "configuration"
+
 typedef struct {
     uint32_t vmid;
     int tries;
@@ -27,8 +34,10 @@ typedef struct {
     GArray *pending; /* BackupPending, by rising VMID */
     int succeeded, failed;
     char *first_error;
+    char *failing_steps; /* (nullable): separated by spaces */
 
-    char *result; /* of the last complete run: "OK", or what failed; NULL: none */
+    char *result;       /* of the last complete run: "OK", or what failed; NULL: none */
+    char *failed_steps; /* (nullable): of that run */
 } BackupJobState;
 
 /** backup_job_state_parse: text that is absent or damaged is the state of a new job. */
@@ -89,6 +98,10 @@ void backup_job_state_add_failure(BackupJobState *state, uint32_t vmid, const ch
 
 /** backup_job_state_fail_run: a failure that is not one VM's, such as a pool that is gone. */
 void backup_job_state_fail_run(BackupJobState *state, const char *failure);
+
+/** backup_job_state_fail_step: call it before the function that records the result.
+ *  @step: (nullable): a BACKUP_STEP_ word */
+void backup_job_state_fail_step(BackupJobState *state, const char *step);
 
 /* The node of a pending VM. */
 typedef struct {

@@ -728,6 +728,7 @@ restic_step_commit(Helper *helper, GError **error)
     if (*text_of(&step, "prune") != '\0'
         && !apply_retention(&step, text_of(&step, "prune"), &cause)) {
         helper_log("warn", "cannot prune older backups: %s", cause->message);
+        json_object_set_boolean_member(helper->result, "unpruned", true);
     }
     return true;
 }

@@ -27,7 +27,6 @@ const MonitorCheck monitor_checks[] = {
     { check_disk_faults, 5000 },
     { check_locks, 10000 },
     { check_operations },
-    { check_vms },
     { check_recovery },
     { check_redundancy, 10000, .is_only_for_alerts = true },
     { check_domains },
@@ -37,7 +36,7 @@ const MonitorCheck monitor_checks[] = {
     { check_copies },
     { check_backup_ages, 10000 },
     { check_backup_quality },
-    { check_config_backup },
+    { check_backup_jobs },
     { check_restic },
     { check_notifications },
 
@@ -47,6 +46,8 @@ const MonitorCheck monitor_checks[] = {
     { check_keys },
     { check_encryption },
     { check_confinement },
+
+    { check_evidence }, /* last: it adds what no other finding explains */
     {},
 };
 /* clang-format on */

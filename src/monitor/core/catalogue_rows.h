@@ -53,6 +53,12 @@ ROW(DOMAINS_UNKNOWN, "domains-unknown", UNKNOWN,
     "It is unknown whether VMs would survive the loss of a failure domain: {daemon} of node '{node}' does not respond",
     CHECK_DAEMON, .check = "failure-domain")
 ROW(BACKUPS_UNKNOWN, "backups-unknown", UNKNOWN, "The backups are unknown: {reason}", "Remove that cause.", .flags = ALLOWS_UPDATE)
+/* What no other finding explains: see evidence.h. */
+ROW(NO_EVIDENCE, "no-evidence", WARNING,
+    "VM {vmid} is not known to be safe: [{cause=status}no node confirms whether it runs|{cause=restart}no node is known on which it would restart|"
+    "{cause=replica}job {job} has not reported a usable replica on {target}|no backup of it is recorded]",
+    "This ends when a start, a migration or a first replication has finished. For what is known, run: pvecm verdict --evidence 1",
+    .identity = "cause job", .flags = ALLOWS_UPDATE)
 ROW(ACCEPTANCES_UNKNOWN, "acceptances-unknown", UNKNOWN, "The accepted findings are unknown: {reason}",
     "Remove a damaged file, and accept the findings again.", .flags = ALLOWS_UPDATE)
 
@@ -68,6 +74,7 @@ ROW(ACCEPTANCES_UNKNOWN, "acceptances-unknown", UNKNOWN, "The accepted findings 
     "and disable the VM's replication jobs."
 #define DISK_FAULT_ALERT \
     { "disk-fault", "paused/{node}/{vmid}/{cause}", "VM {vmid} no longer has that disk fault on node '{node}'", 0, "fault={cause} remedy={remedy}" }
+#define WENT_DOWN "VM {vmid} went down with {node}, unless that node is only unreachable"
 #define LOCKED "VM {vmid} on node '{node}' is locked ({name}), and no task is working on it"
 #define LOCKED_ALERT { "vm-locked", "locked/{node}/{vmid}", "VM {vmid} is no longer locked", 20 }
 
@@ -82,6 +89,15 @@ ROW(HA_FROZEN, "ha-waiting/frozen", WARNING, "HA would not restart VM {vmid}: {r
 ROW(HA_NOT_LEFT, "ha-waiting/maintenance", WARNING, "VM {vmid} has not left node '{node}': {reason}", EXPLAIN)
 ROW(VM_NOT_RUNNING, "vm-not-running", WARNING, "VM {vmid} should run, but does not", EXPLAIN,
     .implied_by = "ha-error ha-held ha-waiting", .flags = ALLOWS_UPDATE)
+ROW(VM_DOWN, "vm-down", WARNING, "VM {vmid} is not running: [{cause=crash}its QEMU has crashed on {node}|it went down with {node}]",
+    "If it is to stay off, run on {target}: qm stop {vmid}", "qm start {vmid}", "{target}", .identity = "", .flags = ALLOWS_UPDATE)
+ROW(VM_DOWN_OFFLINE, "vm-down/offline", WARNING, WENT_DOWN,
+    "Bring that node back, or move the VM to this one. Do that only if you are sure that {node} is off, or the VM will run twice.",
+    "qm recover {vmid} --node-is-off {node} && mv /etc/pve/nodes/{node}/qemu-server/{vmid}.conf /etc/pve/qemu-server/ && qm start {vmid}",
+    .identity = "", .flags = ALLOWS_UPDATE)
+ROW(VM_DOWN_LOCAL, "vm-down/local", WARNING, WENT_DOWN,
+    "Its disks are on that node, so bring the node back first. If it is lost, 'qm recover {vmid} --node-is-off {node}' prints the next step.",
+    "qm start {vmid}", "{node}", .identity = "", .flags = ALLOWS_UPDATE)
 ROW(VM_SUSPENDED, "vm-suspended", FAULT, "VM {vmid} is suspended on node '{node}', which has lost its HA lease",
     "Restore the node's quorum. The VM then resumes, unless it has restarted on another node.")
 ROW(VM_PAUSED, "vm-paused", FAULT, PAUSED, "Check its console, then reset or restart it.", .alert = PAUSED_ALERT(nullptr))
@@ -123,7 +139,7 @@ ROW(VM_NOT_RESTARTED, "shutdown/vm", WARNING, "VM {vmid} did not start after the
 
 #define IF_FAILS "if {nodes} {nodes:fails|fail}"
 #define STAYS_DOWN "VM {vmid} would not [restart " IF_FAILS "|run]: {reason}"
-#define PROTECT "ha-manager protect {words vmid}"
+#define PROTECT "ha-manager protect {vmid}"
 #define ARM "ha-manager crm-command arm-ha"
 #define OVERCOMMIT_REMEDY "Free some memory, or let VMs wait for it: 'ha: overcommit=0' in datacenter.cfg"
 #define WITNESS_REMEDY "Raise the tolerance, or use a closer witness."
@@ -148,8 +164,6 @@ ROW(NODE_NOT_READY, "node-not-ready", WARNING, "A failover cannot count on {node
 /* The VM's node is not among the facts that count, so a migration leaves an acceptance in force. */
 ROW(VM_UNPROTECTED, "vm-unprotected", WARNING, "VM {vmid} would not restart " IF_FAILS ": it is not protected by HA",
     .command = PROTECT, .check = "recovery", .identity = "", .flags = NEEDS_RUN | ALLOWS_UPDATE)
-ROW(VM_IGNORED, "vm-unprotected/ignored", WARNING, "VM {vmid} would not restart " IF_FAILS ": it is not protected by HA",
-    .command = "ha-manager set vm:{vmid} --state started", .check = "recovery", .identity = "", .flags = NEEDS_RUN | ALLOWS_UPDATE)
 ROW(SINGLE_NODE, "single-node", WARNING, "No VM would restart " IF_FAILS ": it is the only node", "Create or join a cluster: pvecm setup",
     .flags = NEEDS_RUN | ALLOWS_UPDATE)
 ROW(NO_REDUNDANCY, "redundancy", WARNING, "The cluster cannot absorb the loss of one node", "For details, run: pvesh get /cluster/safety",
@@ -178,6 +192,10 @@ ROW(REPLICATION_DISABLED, "replication-disabled", WARNING,
     .command = "pvesr enable {job}", .flags = ALLOWS_UPDATE)
 ROW(REPLICA_LATE, "replica-late", WARNING, "VM {vmid} has missed runs of job {job}: its replica on {target} is {age} old", JOB_STATUS,
     .flags = ALLOWS_UPDATE)
+ROW(REPLICA_UNVERIFIED, "replica-unverified", WARNING,
+    "Damage of the replica of VM {vmid} on {target} would go unnoticed: it has not passed a verification[ for {age}]",
+    "Wait for its scheduled verification, or verify it now, which reads all its data on both nodes.",
+    "pvesh create /nodes/{node}/replication/{vmid}-{subject}/verify", .identity = "job", .flags = ALLOWS_UPDATE)
 ROW(MAX_LOSS_BELOW_SCHEDULE, "max-loss-below-schedule", WARNING,
     "VM {vmid} would not always restart: its replica gets {age} old, and its max-loss is {limit} s",
     "Replicate more often, or let max-loss follow the schedule.", "ha-manager set vm:{vmid} --max-loss auto",
@@ -203,20 +221,31 @@ ROW(DIVERGED_EXPORTED, "diverged-data/exported", WARNING,
 /* ------------------------------------------------------------------ backups */
 
 #define NEEDS_STORAGE "[{?storage}|Add a storage with the content type backup.]"
+#define RUN_JOB "pvesh create /cluster/backup/{shell job}/run"
 #define BACK_UP "pvesh create /nodes/{node}/vzdump --vmid {commas vmid} --storage {storage}"
 #define OVERDUE_ALERT { "backup-age", "backup/{vmid}/", "The backup of VM {vmid} is no longer overdue", 0, "job-id={job}" }
 #define NO_BACKUP "VM {vmid} has no backup[: its last one on storage {name} is missing or damaged|, although a job selects it]"
 #define OF_ITS_BACKUP .identity = "", .flags = ALLOWS_UPDATE
 #define DAMAGED "VM {vmid} has damaged backups: [{reason}|repository '{name}' on storage '{storage}' has failed a check]"
 
-ROW(NO_BACKUP_JOB, "no-backup-job", WARNING, "VM {vmid} is not backed up: no backup job selects it", NEEDS_STORAGE,
-    "pvesh create /cluster/backup --vmid {commas vmid} --schedule daily --storage {storage} --prune-backups keep-last=3",
+ROW(NO_BACKUP_JOB, "no-backup-job", WARNING, "VM {vmid} is not backed up: no backup job selects it",
+    "{cause=no-storage}Backups need a storage outside the nodes. The command adds an NFS share; a storage of the type cifs or restic also works.",
+    "[{cause=no-storage}pvesm add nfs {storage} --server ADDRESS --export PATH --content backup && ]"
+    "pvesh create /cluster/backup --id {job} --vmid {commas vmid} --schedule daily --storage {storage} --prune-backups {shell subject}"
+    "[ --config-dir {file}] && " RUN_JOB "[{cause=restic} && pvesm verify {storage}]",
     .check = "backup", OF_ITS_BACKUP)
 ROW(NO_BACKUP, "no-backup", WARNING, NO_BACKUP, NEEDS_STORAGE, BACK_UP, .check = "backup", OF_ITS_BACKUP)
 ROW(NO_BACKUP_OVERDUE, "no-backup/overdue", WARNING, NO_BACKUP,
     "For the job's last result, run: pvesh get /cluster/backup/{shell job}", BACK_UP, .check = "backup", OF_ITS_BACKUP, .alert = OVERDUE_ALERT)
 ROW(BACKUP_OVERDUE, "backup-overdue", WARNING, "VM {vmid} has missed a backup: its last one is {age} old",
     "For the job's last result, run: pvesh get /cluster/backup/{shell job}", BACK_UP, .check = "backup-age", .alert = OVERDUE_ALERT)
+ROW(BACKUP_JOB_FAILED, "backup-job-failed", WARNING,
+    "Backup job '{job}' [{cause=copy}could not copy a backup to its second storage|{cause=verification}could not verify a backup|"
+    "{cause=rehearsal}could not rehearse a restore|{cause=retention}could not delete old backups|has failed] in its last run[: {reason}]",
+    "Remove the cause, which the log of its task names.", RUN_JOB, .identity = "job cause", .flags = ALLOWS_UPDATE)
+ROW(BACKUP_UNCONFIRMED, "backup-unconfirmed", WARNING, "The last backup of VM {vmid} may be gone: no node has seen it for {age}",
+    "[Check that storage {storage} is online, or make a new backup.|It is not on a known storage. Give its job a storage, and run the job.]",
+    BACK_UP " --prune-backups keep-all=1", OF_ITS_BACKUP)
 ROW(BACKUP_STORAGE_DISABLED, "backup-storage-disabled", WARNING, "The last backup of VM {vmid} cannot be checked: storage {storage} is disabled",
     .command = "pvesm set {storage} --disable 0", OF_ITS_BACKUP)
 ROW(BACKUP_WITHOUT_DISKS, "backup-without-disks", WARNING, "The backups of VM {vmid} contain no disk",
@@ -232,6 +261,8 @@ ROW(BACKUP_DAMAGED_ON_SERVER, "backup-damaged/protected", WARNING, DAMAGED,
 ROW(BACKUP_UNVERIFIED, "backup-unverified", WARNING,
     "Damage of the backups on storage '{storage}' could go unnoticed: no verification has succeeded since {date}",
     "Verify it now, which also shows the cause.", "pvesm verify {storage}", .identity = "storage date")
+ROW(BACKUP_NEVER_VERIFIED, "backup-never-verified", WARNING, "The backups of VM {vmid} on storage {storage} have never been verified",
+    "Wait for the nightly verification, or verify them now.", "pvesm verify {storage}", OF_ITS_BACKUP)
 ROW(BACKUP_PASSWORD, "backup-password", WARNING,
     "The backups on storage '{storage}' cannot be read after a loss of the cluster, unless its password is stored elsewhere",
     "First store the password outside the cluster.", "pvesm set {storage} --password-saved 1")
@@ -246,12 +277,17 @@ ROW(CONFIG_BACKUP_FAILED, "config-backup", WARNING, "Backup job '{job}': {reason
 
 /* ------------------------------------------------------------------ notifications */
 
+#define ADD_MATCHER "pvesh create /cluster/notifications/matchers --name faults-to-{name} --target {name} --match-severity warning,error"
+
 ROW(NO_NOTIFICATION, "no-notification", WARNING, "No notification target has ever worked, so a fault would go unnoticed",
     "Mail needs a working sendmail. For other targets, see the notifications guide.",
     "pveum user modify root@pam --email ADDRESS && pvesh create /cluster/notifications/targets/mail-to-root/test", .check = "notification")
 ROW(NO_FENCE_NOTIFICATION, "no-fence-notification", WARNING,
     "A failover would go unnoticed: no matcher sends fences to a target that has worked",
-    "Add such a target to a matcher: see the notifications guide.", .flags = ALLOWS_UPDATE)
+    "Add such a target to a matcher: see the notifications guide.", ADD_MATCHER, .flags = ALLOWS_UPDATE)
+ROW(ALERTS_UNDELIVERED, "alerts-undelivered", WARNING,
+    "A fault could go unnoticed: no matcher always sends errors of these types to a working target: {subject}",
+    "[{?name}|First repair a target and test it: see the notifications guide.]", ADD_MATCHER, .flags = ALLOWS_UPDATE)
 ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification target '{name}' failed", "Fix it, then test it.",
     "pvesh create /cluster/notifications/targets/{name}/test")
 

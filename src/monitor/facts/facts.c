@@ -1,5 +1,6 @@
 #include "monitor/facts/facts.h"
 #include <string.h>
+#include "base/property_string.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "cluster/pki.h"
@@ -86,6 +87,18 @@ monitor_status(const MonitorCluster *cluster, const char *node, const char *key)
     g_autofree char *text = cfs_status_get(cluster->cfs, node, key, NULL);
 
     return text != NULL ? q_json_parse(text, -1, NULL) : NULL;
+}
+
+int64_t
+monitor_report_age_ms(const MonitorCluster *cluster, const char *node, const char *key)
+{
+    constexpr int WAIT_MS = 2000;
+    JsonObject *arguments = q_json_with_string("node", node);
+
+    json_object_set_string_member(arguments, "key", key);
+    g_autoptr(JsonObject) response =
+        cfs_client_call(cluster->cfs, "status.get", arguments, WAIT_MS, nullptr);
+    return response != nullptr ? q_json_int(response, "age_ms", 0) : -1;
 }
 
 /* ------------------------------------------------------------------ links */
@@ -315,6 +328,10 @@ take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *con
         job->problem = g_strdup(q_json_string(row, "replica-problem", NULL));
         g_autoptr(Verification) verification = verify_record_read(cluster->cfs, settings, NULL);
         job->damage = verification != NULL ? verification_remedy(verification, settings) : NULL;
+        const char *verified = verification != nullptr ? verification_state(verification) : nullptr;
+        job->verified_s =
+            q_is_word_of("ok repaired", verified ?: "-") ? verification->started_s : 0;
+        job->has_verify_schedule = settings->verify_schedule != nullptr;
         job->sync = sync_job_is_active(settings);
         job->in_sync = q_json_bool(row, "in-sync", false);
         job->sync_reason = g_strdup(q_json_string(row, "sync-reason", NULL));

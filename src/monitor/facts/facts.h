@@ -40,6 +40,9 @@ bool monitor_is_quorate(const MonitorCluster *cluster);
  *  offline node are as it last published them. */
 JsonNode *monitor_status(const MonitorCluster *cluster, const char *node, const char *key);
 
+/** monitor_report_age_ms: of the status key @key of @node; -1: the node has no such key */
+int64_t monitor_report_age_ms(const MonitorCluster *cluster, const char *node, const char *key);
+
 /* One direction of a Corosync link, as an online node reports it. */
 typedef struct {
     const MonitorNode *node, *peer;
@@ -67,10 +70,12 @@ typedef struct {
     char *source; /* NULL: no node reports the job; the next five are then unknown */
     int64_t last_sync_s, last_try_s, next_sync_s; /* 0: none */
     int64_t fail_count;
-    int64_t duration_ms;   /* -1: unknown */
-    int64_t replica_s;     /* the time that the replica is of; 0: there is none */
-    int64_t max_loss_s;    /* of the VM; 0: unlimited or unknown */
-    int64_t late_s;        /* the age of the replica after three missed runs; 0: unknown */
+    int64_t duration_ms; /* -1: unknown */
+    int64_t replica_s;   /* the time that the replica is of; 0: there is none */
+    int64_t max_loss_s;  /* of the VM; 0: unlimited or unknown */
+    int64_t late_s;      /* the age of the replica after three missed runs; 0: unknown */
+    int64_t verified_s;  /* when its last verification began, if that has passed; else 0 */
+    bool has_verify_schedule;
     bool sync, in_sync;    /* it is an enabled synchronous job; its replica is in sync */
     char *sync_reason;     /* (nullable): why it is not */
     char *problem;         /* (nullable): why HA would not use its replica */

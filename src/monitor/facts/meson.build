@@ -4,5 +4,5 @@ monitor_deps = [history_dep, validate_dep, notify_dep, view_dep, ha_dep, replica
 monitor_layers = []
 
 monitor_layers += static_library('monitor-facts',
-  'domains.c', 'facts.c', 'full_size.c', 'survey.c',
+  'domains.c', 'facts.c', 'full_size.c', 'survey.c', 'vm_evidence.c',
   dependencies: monitor_deps)

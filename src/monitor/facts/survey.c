@@ -17,7 +17,7 @@ typedef struct {
 struct SurveyCache {
     bool has_asked;
     Snapshot *snapshot;
-    JsonObject *admission;
+    JsonObject *admission, *recoveries;
     GPtrArray *jobs, *backups;
     GError *backups_error;
     StorageConfig *storages;
@@ -64,6 +64,7 @@ survey_free(Survey *survey)
 
     g_clear_pointer(&cache->snapshot, snapshot_free);
     g_clear_pointer(&cache->admission, json_object_unref);
+    g_clear_pointer(&cache->recoveries, json_object_unref);
     g_clear_pointer(&cache->jobs, g_ptr_array_unref);
     g_clear_pointer(&cache->backups, g_ptr_array_unref);
     g_clear_pointer(&cache->storages, storage_config_free);
@@ -120,9 +121,17 @@ survey_admission(Survey *survey)
     const HaWorld *world = survey_world(survey, &timing);
 
     if (world != nullptr && survey->cache->admission == nullptr) {
-        survey->cache->admission = ha_admission(world, timing);
+        survey->cache->recoveries = json_object_new();
+        survey->cache->admission = ha_admission_with(world, timing, survey->cache->recoveries);
     }
     return survey->cache->admission;
+}
+
+JsonObject *
+survey_recoveries(Survey *survey)
+{
+    survey_admission(survey);
+    return survey->cache->recoveries;
 }
 
 const GPtrArray *

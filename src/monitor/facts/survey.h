@@ -39,6 +39,7 @@ bool survey_is_reported(const Survey *survey, JsonObject *finding);
 /* These are read once, and borrowed. All but the storages are NULL if they cannot be read. */
 const HaWorld *survey_world(Survey *survey, const HaTiming **timing); /* from this node's CRM */
 JsonObject *survey_admission(Survey *survey);                         /* ha_admission() */
+JsonObject *survey_recoveries(Survey *survey);                        /* of the same trials */
 const GPtrArray *survey_jobs(Survey *survey);                         /* MonitorJob */
 const StorageConfig *survey_storages(Survey *survey);
 const GPtrArray *survey_backups(Survey *survey, const char **why_not); /* BackupAge */

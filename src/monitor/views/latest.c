@@ -1,5 +1,6 @@
 #include "monitor/views/latest.h"
 #include <stdatomic.h>
+#include <string.h>
 #include "monitor/views/verdict.h"
 #include "monitor/views/expiry.h"
 #include "sys/clock.h"
@@ -27,6 +28,22 @@ static struct {
 } latest;
 
 static void
+count_open(JsonObject *finding)
+{
+    const FindingRow *row = finding_row_of(finding), *first = finding_rows;
+    const char *kind = q_json_string(finding, "kind", "");
+
+    if (row == nullptr || json_object_has_member(finding, "accepted")) {
+        return;
+    }
+    while (!g_str_has_prefix(first->name, kind) || strcspn(first->name, "/") != strlen(kind)
+           || !g_str_equal(first->severity, row->severity)) {
+        first++;
+    }
+    latest.verdict.open[finding_kind(first)]++;
+}
+
+static void
 store(JsonObject *verdict, int64_t began_ms)
 {
     int64_t now_ms = q_clock_mono_ms();
@@ -38,6 +55,10 @@ store(JsonObject *verdict, int64_t began_ms)
         .unknown = (double)q_json_int(verdict, "unknown", 0),
         .accepted = (double)q_json_int(verdict, "accepted", 0),
     };
+    JsonArray *findings = q_json_array(verdict, "findings");
+    for (guint i = 0; i < json_array_get_length(findings); i++) {
+        count_open(json_array_get_object_element(findings, i));
+    }
     latest.began_ms = began_ms;
     latest.next_ms = now_ms + MIN((now_ms - began_ms) * COST_FACTOR, PAUSE_MAX_MS);
 }

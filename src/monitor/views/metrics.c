@@ -27,7 +27,8 @@ enum {
     M_NODE_CONDITION, M_VM_EXECUTING, M_VM_PAUSED,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
     M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_REPLICA_USABLE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP,
-    M_BACKUP_AGE, M_BACKUP_OVERDUE, M_VERDICT, M_VERDICT_AGE, M_FINDINGS, METRICS
+    M_BACKUP_AGE, M_BACKUP_OVERDUE, M_VERDICT, M_VERDICT_AGE, M_FINDINGS,
+    M_KINDS, METRICS
 };
 
 static const ExpositionMetric metrics[METRICS] = {
@@ -93,6 +94,7 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_VERDICT] = { "quorate_verdict", "1 for the level of the cluster's verdict." },
     [M_VERDICT_AGE] = { "quorate_verdict_age_seconds", "Time since the verdict was computed." },
     [M_FINDINGS] = { "quorate_verdict_findings", "Open findings of each severity, and accepted ones." },
+    [M_KINDS] = { "quorate_verdict_kinds", "Open findings of each kind and severity that has any." },
 };
 
 static const char *const vm_states[] = { "stopped", "request_stop", "request_start", "request_start_balance", "started",
@@ -276,6 +278,15 @@ put_verdict(const Scrape *scrape, const MonitorVerdict *verdict)
     exposition_put_with(scrape->out, M_FINDINGS, verdict->warnings, "severity", "warning", NULL);
     exposition_put_with(scrape->out, M_FINDINGS, verdict->unknown, "severity", "unknown", NULL);
     exposition_put_with(scrape->out, M_FINDINGS, verdict->accepted, "severity", "accepted", NULL);
+    for (size_t i = 0; i < FINDING_KINDS; i++) {
+        if (verdict->open[i] > 0) {
+            const FindingRow *row = &finding_rows[i];
+            g_autofree char *kind = g_strndup(row->name, strcspn(row->name, "/"));
+
+            exposition_put_with(scrape->out, M_KINDS, verdict->open[i], "kind", kind, "severity",
+                                row->severity, nullptr);
+        }
+    }
 }
 
 static void

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "monitor/core/catalogue.h"
 #include "view/view.h"
 
 /* The labels of pve_version_info. */
@@ -12,6 +13,7 @@ typedef struct {
     const char *level;
     double faults, warnings, unknown, accepted;
     double age_s;
+    int open[FINDING_KINDS]; /* the findings of a kind and severity, at the first such row */
 } MonitorVerdict;
 
 /** monitor_metrics: (transfer full): the whole cluster in Prometheus's text format. It asks no

@@ -4,6 +4,7 @@
 #include "ha/core/insight/admission_statements.h"
 #include "monitor/checks/table.h"
 #include "monitor/core/verdict.h"
+#include "monitor/facts/vm_evidence.h"
 #include "monitor/views/expiry.h"
 #include "view/samples.h"
 
@@ -60,8 +61,20 @@ judge(Survey *survey)
     return verdict;
 }
 
-JsonObject *
-verdict_check(CfsClient *cfs, ClusterView *view, GError **error)
+static JsonArray *
+evidence_rows(Survey *survey)
+{
+    g_autoptr(GArray) vms = vm_evidence_read(survey);
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < vms->len; i++) {
+        json_array_add_object_element(rows, evidence_json(&g_array_index(vms, VmEvidence, i)));
+    }
+    return rows;
+}
+
+static JsonObject *
+check_all(CfsClient *cfs, ClusterView *view, bool with_evidence, GError **error)
 {
     g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
 
@@ -78,7 +91,47 @@ verdict_check(CfsClient *cfs, ClusterView *view, GError **error)
     JsonObject *verdict = judge(survey);
     json_object_set_int_member(verdict, "time", cluster->now_s);
     json_object_set_string_member(verdict, "node", survey->node);
+    if (with_evidence) {
+        json_object_set_array_member(verdict, "vms", evidence_rows(survey));
+    }
     return verdict;
+}
+
+JsonObject *
+verdict_check(CfsClient *cfs, ClusterView *view, GError **error)
+{
+    return check_all(cfs, view, false, error);
+}
+
+JsonObject *
+verdict_check_with_evidence(CfsClient *cfs, ClusterView *view, GError **error)
+{
+    return check_all(cfs, view, true, error);
+}
+
+JsonObject *
+verdict_evidence_of(CfsClient *cfs, ClusterView *view, uint32_t vmid, GError **error)
+{
+    g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
+    g_autoptr(GPtrArray) all = view_samples(view), one = g_ptr_array_new();
+
+    if (cluster == nullptr) {
+        return nullptr;
+    }
+    for (guint i = 0; i < all->len; i++) {
+        if (((const ViewSample *)all->pdata[i])->vmid == vmid) {
+            g_ptr_array_add(one, all->pdata[i]);
+        }
+    }
+    if (one->len == 0) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "VM %u does not exist", vmid);
+        return nullptr;
+    }
+    g_autoptr(Survey) survey = survey_new(cluster, one, nullptr);
+    g_autoptr(JsonArray) rows = evidence_rows(survey);
+    JsonObject *evidence = json_object_ref(json_array_get_object_element(rows, 0));
+    json_object_set_int_member(evidence, "time", cluster->now_s);
+    return evidence;
 }
 
 /* ------------------------------------------------------------------ acceptances */

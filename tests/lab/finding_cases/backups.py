@@ -15,19 +15,16 @@ def restic_storage(name):
     undo("node1", f"pvesm remove {name}")
 
 
-@case("new", "no-backup-job", "no-backup")
-def first_backup():
-    vm = idle_vm("node1")
-    see("no-backup-job", vmid=vm).fix()
-    see("no-backup", vmid=vm).fix()
-
-
-@case("new", "no-config-backup", "config-not-backed-up")
-def first_config_backup():
-    for node in NODES:
-        on(node, "mount -t tmpfs backups /var/backups")  # which is the machine's
+@case("new", "no-config-backup", "config-not-backed-up", "no-backup-job", "no-backup")
+def first_backups():
     see("no-config-backup").fix()
     see("config-not-backed-up").fix()
+    vm = idle_vm("node1")
+    see("no-backup-job", vmid=vm).fix()
+    expect(get("node1", f"/cluster/verdict/vms/{vm}").get("backup"), "the advised job has made no backup")
+    vm = idle_vm("node1")
+    backup_job([vm], "--storage local --schedule yearly")
+    see("no-backup", vmid=vm).fix()
 
 
 @case("vms", "config-backup")
@@ -104,7 +101,7 @@ def restic_is_missing():
     found.ends(without_command="the hosts have no package mirror")
 
 
-@case("new", "no-notification", "notification", "no-fence-notification")
+@case("new", "no-notification", "notification", "no-fence-notification", "alerts-undelivered")
 def targets():
     test = "pvesh create /cluster/notifications/targets/broken/test"
     found = see("no-notification")
@@ -112,11 +109,11 @@ def targets():
     undo("node1", "pvesh delete /cluster/notifications/endpoints/webhook/broken")
     on("node1", test)
     found.ends(without_command="the hosts have no mail server")
+    undo("node1", "pvesh delete /cluster/notifications/matchers/faults-to-broken")
+    see("alerts-undelivered").fix()
+    on("node1", "pvesh delete /cluster/notifications/matchers/faults-to-broken")
     ha_vm("node1")
-    found = see("no-fence-notification")
-    on("node1", "pvesh create /cluster/notifications/matchers --name fences --target broken")
-    undo("node1", "pvesh delete /cluster/notifications/matchers/fences")
-    found.ends()
+    see("no-fence-notification").fix()
     outage = Path(os.environ["RECEIVED"]).with_name("broken")
     outage.touch()
     on("node1", f"! {test}")

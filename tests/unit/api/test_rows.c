@@ -359,6 +359,7 @@ static const struct {
     { "DELETE /nodes/{node}/disks/lvmthin/{name}", NULL, "likewise" },
     { "DELETE /nodes/{node}/disks/directory/{name}", NULL, "likewise" },
     { "GET /cluster/verdict", NULL, "whether the cluster is safe" },
+    { "GET /cluster/verdict/vms/{vmid}", NULL, "its evidence about one VM" },
     { "POST /cluster/verdict/accepted", NULL, "accepts findings of the verdict" },
     { "DELETE /cluster/verdict/accepted/{finding}", NULL, "likewise" },
     { "GET /cluster/safety", NULL, "whether any node may fail" },

@@ -167,7 +167,7 @@ test_groups(void)
     FINDING_ADD(findings, FINDING_VM_LOCKED, .vmid = 102, .node = "n2", .name = "backup");
     assert_groups(
         findings,
-        "VMs 101-103 and 107: ha-manager protect 100 103 101 102 107\n"
+        "VMs 101-103 and 107: for vmid in 100 103 101 102 107; do ha-manager protect $vmid; done\n"
         "VMs 101-103 and 107: pvesh create /nodes/n2/vzdump --vmid 100,101,107 --storage "
         "nas && pvesh create /nodes/n1/vzdump --vmid 103,102 --storage nas\n"
         "VMs 101-103: for vmid in 100 103 101 102; do qm set $vmid --delete confine; done\n"

@@ -109,6 +109,7 @@ export const FINDING_GUIDES: Record<string, string> = {
     'replica-discard': 'synchronous-replication#discards',
     'no-notification': 'notifications',
     'no-fence-notification': 'notifications',
+    'alerts-undelivered': 'notifications',
     'link-mode': 'network-faults#link-mode',
     watchdog: 'fencing',
     'watchdog/without-ha': 'fencing',

@@ -54,6 +54,7 @@ function actionOf(finding: Finding): Action | undefined {
             return { text: t('Back up') };
         case 'no-notification':
         case 'no-fence-notification':
+        case 'alerts-undelivered':
             return { text: t('Set up') };
         default:
             return undefined;

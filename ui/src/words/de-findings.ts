@@ -25,6 +25,7 @@ const QUORUM =
     'Starten Sie die fehlenden Knoten, oder fügen Sie einen Knoten oder einen Witness hinzu: pvecm qdevice setup';
 const JOB_STATUS = 'Prüfen Sie den Auftrag auf dem Knoten der VM: pvesr status';
 const NEEDS_STORAGE = '[{?storage}|Fügen Sie einen Speicher mit dem Inhaltstyp backup hinzu.]';
+const WENT_DOWN = 'VM {vmid} ist mit {node} ausgefallen, sofern dieser Knoten nicht nur unerreichbar ist';
 const NO_BACKUP =
     'VM {vmid} hat keine Sicherung[: Ihre letzte auf dem Speicher {name} fehlt oder ist beschädigt|' +
     ', obwohl ein Auftrag sie auswählt]';
@@ -126,6 +127,12 @@ export const deFindings: Record<string, Wording> = {
         CHECK_DAEMON,
     ],
     'backups-unknown': ['Die Sicherungen sind unbekannt: {reason}', 'Beheben Sie diese Ursache.'],
+    'no-evidence': [
+        'Es ist nicht belegt, dass VM {vmid} sicher ist: [{cause=status}Kein Knoten bestätigt, ob sie läuft|' +
+            '{cause=restart}Es ist kein Knoten bekannt, auf dem sie neu starten würde|' +
+            '{cause=replica}Der Auftrag {job} hat kein brauchbares Replikat auf {target} gemeldet|Es ist keine Sicherung von ihr verzeichnet]',
+        'Das endet, sobald ein Start, eine Migration oder eine erste Replikation abgeschlossen ist. Was bekannt ist, zeigt: pvecm verdict --evidence 1',
+    ],
     'acceptances-unknown': [
         'Die akzeptierten Befunde sind unbekannt: {reason}',
         'Entfernen Sie eine beschädigte Datei, und akzeptieren Sie die Befunde erneut.',
@@ -143,6 +150,18 @@ export const deFindings: Record<string, Wording> = {
     'ha-waiting/frozen': ['HA würde VM {vmid} nicht neu starten: {reason}', EXPLAIN],
     'ha-waiting/maintenance': ['VM {vmid} hat {node} nicht verlassen: {reason}', EXPLAIN],
     'vm-not-running': ['VM {vmid} sollte laufen, läuft aber nicht', EXPLAIN],
+    'vm-down': [
+        'VM {vmid} läuft nicht: [{cause=crash}Ihr QEMU ist auf {node} abgestürzt|Sie ist mit {node} ausgefallen]',
+        'Wenn sie aus bleiben soll, führen Sie auf {target} aus: qm stop {vmid}',
+    ],
+    'vm-down/offline': [
+        WENT_DOWN,
+        'Bringen Sie den Knoten zurück, oder holen Sie die VM auf diesen. Tun Sie das nur, wenn {node} sicher ausgeschaltet ist, sonst läuft die VM doppelt.',
+    ],
+    'vm-down/local': [
+        WENT_DOWN,
+        "Ihre Datenträger liegen auf diesem Knoten, bringen Sie ihn also zuerst zurück. Ist er verloren, nennt 'qm recover {vmid} --node-is-off {node}' den nächsten Schritt.",
+    ],
     'vm-suspended': [
         'VM {vmid} ist auf {node} angehalten: Der Knoten hat seine HA-Lease verloren',
         'Stellen Sie das Quorum des Knotens wieder her. Die VM läuft dann weiter, sofern sie nicht auf einem anderen Knoten neu gestartet wurde.',
@@ -213,7 +232,6 @@ export const deFindings: Record<string, Wording> = {
         "Prüfen Sie diesen Knoten mit: journalctl -u 'quorate-*'",
     ],
     'vm-unprotected': [UNPROTECTED],
-    'vm-unprotected/ignored': [UNPROTECTED],
     'single-node': [
         `Keine VM würde neu starten, ${IF_FAILS}: Es ist der einzige Knoten`,
         'Erstellen Sie einen Cluster, oder treten Sie einem bei: pvecm setup',
@@ -255,6 +273,10 @@ export const deFindings: Record<string, Wording> = {
         'VM {vmid} hat Läufe des Auftrags {job} verpasst: Ihr Replikat auf {target} ist {age} alt',
         JOB_STATUS,
     ],
+    'replica-unverified': [
+        'Ein Schaden am Replikat von VM {vmid} auf {target} bliebe unbemerkt: Es hat[ seit {age}] keine Prüfung bestanden',
+        'Warten Sie auf die geplante Prüfung, oder prüfen Sie es jetzt. Das liest alle seine Daten auf beiden Knoten.',
+    ],
     'max-loss-below-schedule': [
         'VM {vmid} würde nicht immer neu starten: Ihr Replikat wird {age} alt, und ihr max-loss ist {limit} s',
         'Replizieren Sie häufiger, oder lassen Sie max-loss dem Zeitplan folgen.',
@@ -280,10 +302,25 @@ export const deFindings: Record<string, Wording> = {
     ],
 
     /* Backups. */
-    'no-backup-job': ['VM {vmid} wird nicht gesichert: Kein Sicherungsauftrag erfasst sie', NEEDS_STORAGE],
+    'no-backup-job': [
+        'VM {vmid} wird nicht gesichert: Kein Sicherungsauftrag erfasst sie',
+        '{cause=no-storage}Sicherungen brauchen einen Speicher außerhalb der Knoten. Der Befehl fügt eine NFS-Freigabe hinzu; ein Speicher vom Typ cifs oder restic geht auch.',
+    ],
     'no-backup': [NO_BACKUP, NEEDS_STORAGE],
     'no-backup/overdue': [NO_BACKUP, LAST_RESULT],
     'backup-overdue': ['VM {vmid} hat eine Sicherung verpasst: Ihre letzte ist {age} alt', LAST_RESULT],
+    'backup-job-failed': [
+        "Der Sicherungsauftrag '{job}' [{cause=copy}konnte im letzten Lauf eine Sicherung nicht auf seinen zweiten Speicher kopieren|" +
+            '{cause=verification}konnte im letzten Lauf eine Sicherung nicht prüfen|' +
+            '{cause=rehearsal}konnte im letzten Lauf eine Wiederherstellung nicht proben|' +
+            '{cause=retention}konnte im letzten Lauf alte Sicherungen nicht löschen|ist im letzten Lauf fehlgeschlagen][: {reason}]',
+        'Beheben Sie die Ursache, die das Protokoll seiner Aufgabe nennt.',
+    ],
+    'backup-unconfirmed': [
+        'Die letzte Sicherung von VM {vmid} fehlt vielleicht: Kein Knoten hat sie seit {age} gesehen',
+        '[Prüfen Sie, ob der Speicher {storage} online ist, oder erstellen Sie eine neue Sicherung.|' +
+            'Sie liegt auf keinem bekannten Speicher. Geben Sie ihrem Auftrag einen Speicher, und starten Sie ihn.]',
+    ],
     'backup-storage-disabled': [
         'Die letzte Sicherung von VM {vmid} lässt sich nicht prüfen: Der Speicher {storage} ist deaktiviert',
     ],
@@ -303,6 +340,10 @@ export const deFindings: Record<string, Wording> = {
     'backup-unverified': [
         "Schäden an den Sicherungen auf dem Speicher '{storage}' könnten unbemerkt bleiben: Seit {date} war keine Prüfung erfolgreich",
         'Prüfen Sie ihn jetzt. Das zeigt auch die Ursache.',
+    ],
+    'backup-never-verified': [
+        'Die Sicherungen von VM {vmid} auf dem Speicher {storage} wurden noch nie geprüft',
+        'Warten Sie auf die nächtliche Prüfung, oder prüfen Sie sie jetzt.',
     ],
     'backup-password': [
         "Die Sicherungen auf dem Speicher '{storage}' sind nach einem Verlust des Clusters nur lesbar, wenn sein Passwort auch anderswo aufbewahrt wird",
@@ -325,6 +366,10 @@ export const deFindings: Record<string, Wording> = {
     'no-notification': [
         'Kein Benachrichtigungsziel hat je funktioniert, ein Fehler bliebe also unbemerkt',
         'E-Mail braucht ein funktionierendes sendmail. Andere Ziele beschreibt die Hilfe.',
+    ],
+    'alerts-undelivered': [
+        'Ein Fehler könnte unbemerkt bleiben: Kein Matcher sendet Fehler dieser Typen immer an ein funktionierendes Ziel: {subject}',
+        '[{?name}|Reparieren und testen Sie zuerst ein Ziel, wie es die Hilfe beschreibt.]',
     ],
     'no-fence-notification': [
         'Ein Failover bliebe unbemerkt: Kein Matcher sendet Fencing an ein Ziel, das funktioniert hat',

@@ -4,6 +4,7 @@
 #include "ha/core/insight/admission_statements.h"
 #include "ha/core/insight/failover_time.h"
 #include "ha/core/insight/outcome.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/model/commit_parts.h"
 #include "ha/core/model/snapshot.h"
 
@@ -17,6 +18,7 @@ typedef struct {
     GPtrArray *online; /* names, sorted */
     JsonArray *doubts;
     const HaTiming *timing;
+    JsonObject *recoveries; /* (nullable) */
 } Admission;
 
 static guint
@@ -192,10 +194,8 @@ add_overcommitted(const Admission *admission, JsonObject *result, GPtrArray *los
 }
 
 static void
-add_risks(JsonObject *result, GPtrArray *lost, HaTrial *trial)
+add_risks(JsonObject *result, GPtrArray *lost, HaTrial *trial, GPtrArray *moves)
 {
-    g_autoptr(GPtrArray) moves = ha_trial_moves(trial);
-
     for (guint i = 0; i < moves->len; i++) {
         const HaTrialMove *move = moves->pdata[i];
         const char *remedy;
@@ -208,6 +208,28 @@ add_risks(JsonObject *result, GPtrArray *lost, HaTrial *trial)
         json_object_set_string_member(row, "remedy", remedy);
         json_object_set_array_member(row, "nodes", q_json_strings(lost));
         json_array_add_object_element(q_json_array(result, "risks"), row);
+    }
+}
+
+static void
+add_recoveries(const Admission *admission, HaTrial *trial, GPtrArray *moves)
+{
+    const HaWorld *after = ha_trial_world(trial);
+
+    for (guint i = 0; i < moves->len; i++) {
+        const HaTrialMove *move = moves->pdata[i];
+        const HaService *service = ha_status_service(after->status, move->sid);
+        const HaConfig *config = ha_world_config(after, move->sid);
+        const char *node = move->started_on ?: move->to;
+
+        if (!ha_trial_has_failed(trial, move->from) || service == nullptr || config == nullptr
+            || ha_outcome_is_down(trial, service))
+            continue;
+        JsonObject *row = q_json_with_string("node", node);
+        if (config->copies == nullptr || !g_hash_table_contains(config->copies, node))
+            json_object_set_int_member(row, "loss", 0); /* its disks are on shared storage */
+        ha_what_if_put_copy(row, config->copies, node, admission->world->wall_s);
+        json_object_set_object_member(admission->recoveries, move->sid, row);
     }
 }
 
@@ -236,7 +258,10 @@ try_loss(const Admission *admission, JsonObject *result, char *first, char *seco
     if (json_array_get_length(unplaced) > 0)
         add_loss(result, lost, true, NULL, g_steal_pointer(&unplaced));
     add_overcommitted(admission, result, lost, trial);
-    add_risks(result, lost, trial);
+    g_autoptr(GPtrArray) moves = ha_trial_moves(trial);
+    add_risks(result, lost, trial, moves);
+    if (second == nullptr && admission->recoveries != nullptr)
+        add_recoveries(admission, trial, moves);
     if (!json_object_has_member(result, "warning")) {
         g_autofree char *warning = ha_failover_warning(admission->timing, trial);
         q_json_set_optional(result, "warning", warning);
@@ -299,6 +324,12 @@ add_faults(JsonArray *rows, const HaNode *node)
 JsonObject *
 ha_admission(const HaWorld *world, const HaTiming *timing)
 {
+    return ha_admission_with(world, timing, nullptr);
+}
+
+JsonObject *
+ha_admission_with(const HaWorld *world, const HaTiming *timing, JsonObject *recoveries)
+{
     g_autoptr(HaWorld) reduced = ha_world_without_resting(world);
     g_autoptr(HaTrial) settled = ha_trial_new(reduced != NULL ? reduced : world, timing);
     g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
@@ -316,7 +347,8 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
     }
     ha_trial_run(settled);
     g_autoptr(GHashTable) loads = ha_outcome_loads(ha_trial_world(settled));
-    Admission admission = { world, settled, loads, online, ha_outcome_unknown(world), timing };
+    Admission admission = { world,  settled,   loads, online, ha_outcome_unknown(world),
+                            timing, recoveries };
     if (world->error != NULL)
         json_array_add_string_element(admission.doubts, world->error);
     json_object_set_object_member(answer, "one", try_all(&admission, false));

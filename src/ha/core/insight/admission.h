@@ -21,6 +21,10 @@
  */
 JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);
 
+/** ha_admission_with: the same. @recoveries: (nullable): gets SID -> {node, loss} for each VM that
+ *  would run again after the loss of its own node. loss is in seconds, and absent if unknown. */
+JsonObject *ha_admission_with(const HaWorld *world, const HaTiming *timing, JsonObject *recoveries);
+
 /** ha_admission_tolerates: how many nodes may fail, whichever they are: 0, 1 or 2.
  *  @with_overcommit: also if memory is overcommitted then */
 int ha_admission_tolerates(JsonObject *admission, bool with_overcommit);

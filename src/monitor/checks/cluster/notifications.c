@@ -1,24 +1,14 @@
 #include "monitor/checks/table.h"
-#include "notify/core/config.h"
-#include "notify/core/ledger.h"
+#include "notify/core/reach.h"
 #include "notify/store.h"
 
-void
-check_notifications(Survey *survey)
+/* Returns: whether any enabled target has ever worked */
+static bool
+check_targets(Survey *survey, const NotifyConfig *config, const NotifyLedger *ledger)
 {
-    g_autofree char *config_text =
-        notify_store_read(survey->cfs, NOTIFY_CONFIG_FILE, nullptr, nullptr);
-    g_autofree char *ledger_text =
-        notify_store_read(survey->cfs, NOTIFY_LEDGER_FILE, nullptr, nullptr);
-    g_autoptr(NotifyConfig) config = notify_config_parse(config_text, nullptr);
-    g_autoptr(NotifyLedger) ledger = notify_ledger_parse(ledger_text);
     g_autoptr(GPtrArray) targets = notify_config_sections(config, NOTIFY_TARGET_TYPES);
-    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
-    g_autoptr(NotifyEvent) fence = notify_event_new("fencing", survey->node, NOTIFY_ERROR, "", "");
-    bool any_worked = false, gets_fences = false;
+    bool any_worked = false;
 
-    fence->time_ms = survey->cluster->now_s * 1000;
-    g_auto(GStrv) routed = notify_config_route(config, fence, zone, nullptr);
     for (guint i = 0; i < targets->len; i++) {
         const char *name = q_section_id(targets->pdata[i]);
         JsonObject *state = q_json_object(ledger->targets, name);
@@ -28,14 +18,60 @@ check_notifications(Survey *survey)
             continue;
         }
         any_worked = true;
-        gets_fences |= g_strv_contains((const char *const *)routed, name);
         if (q_json_int(state, "last-error-time", 0) > success_s) {
             FOUND(survey, FINDING_DELIVERY_FAILED, .name = name);
         }
     }
-    if (!any_worked) {
+    return any_worked;
+}
+
+static void
+check_routes(Survey *survey, const NotifyContext *context, const NotifyLedger *ledger)
+{
+    const GPtrArray *jobs = survey_jobs(survey);
+    /* The alerts about a VM's availability or its data, if this cluster can have them. */
+    const struct {
+        const char *type;
+        bool applies;
+    } alerts[] = {
+        { "node-down", survey->cluster->nodes->len > 1 },
+        { "ha-error", survey->uses_ha },
+        { "vm-crashed", true },
+        { "vm-paused", true },
+        { "storage", true },
+        { "replication", jobs != nullptr && jobs->len > 0 },
+        { "vzdump", true },
+    };
+    g_autoptr(GPtrArray) working = notify_working_targets(context, ledger->targets);
+    const char *target = working->len > 0 ? working->pdata[0] : nullptr;
+    g_autofree const char **nodes = g_new0(const char *, survey->cluster->nodes->len + 1);
+    g_autoptr(GString) lost = g_string_new(nullptr);
+
+    for (guint i = 0; i < survey->cluster->nodes->len; i++) {
+        nodes[i] = g_array_index(survey->cluster->nodes, MonitorNode, i).name;
+    }
+    if (survey->uses_ha && !notify_reaches(context, working, "fencing", nodes)) {
+        FOUND(survey, FINDING_NO_FENCE_NOTIFICATION, .name = target);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(alerts); i++) {
+        if (alerts[i].applies && !notify_reaches(context, working, alerts[i].type, nodes)) {
+            g_string_append_printf(lost, "%s%s", lost->len > 0 ? ", " : "", alerts[i].type);
+        }
+    }
+    if (lost->len > 0) {
+        FOUND(survey, FINDING_ALERTS_UNDELIVERED, .subject = lost->str, .name = target);
+    }
+}
+
+void
+check_notifications(Survey *survey)
+{
+    g_autoptr(NotifyContext) context = notify_context_read(survey->cfs, nullptr);
+    g_autoptr(NotifyLedger) ledger = notify_ledger_read(survey->cfs, nullptr, nullptr);
+
+    if (context != nullptr && ledger != nullptr && check_targets(survey, context->config, ledger)) {
+        check_routes(survey, context, ledger);
+    } else {
         FOUND(survey, FINDING_NO_NOTIFICATION);
-    } else if (survey->uses_ha && !gets_fences) {
-        FOUND(survey, FINDING_NO_FENCE_NOTIFICATION);
     }
 }

@@ -3,8 +3,6 @@
 #include "monitor/checks/table.h"
 #include "notify/planned_work.h"
 
-constexpr int WAIT_MS = 2000;
-
 #define STATISTICS_KEY "node-capacity"
 
 /* Status keys that the daemons renew. Without quorate-cfsd, the others cannot report. */
@@ -21,18 +19,6 @@ static const struct {
 };
 /* clang-format on */
 
-/* Returns: -1 if the node has no such key */
-static int64_t
-report_age_ms(CfsClient *cfs, const char *node, const char *key)
-{
-    JsonObject *arguments = q_json_with_string("node", node);
-
-    json_object_set_string_member(arguments, "key", key);
-    g_autoptr(JsonObject) response =
-        cfs_client_call(cfs, "status.get", arguments, WAIT_MS, nullptr);
-    return response != nullptr ? q_json_int(response, "age_ms", 0) : -1;
-}
-
 static void
 add_stale(Survey *survey, FindingKind kind, const char *node, const char *daemon, int64_t age_ms)
 {
@@ -48,7 +34,7 @@ check_daemons(Survey *survey, const char *node)
     bool is_stale = false;
 
     for (size_t i = 0; i < G_N_ELEMENTS(reports) && !(is_stale && i == 1); i++) {
-        int64_t age_ms = report_age_ms(survey->cfs, node, reports[i].key);
+        int64_t age_ms = monitor_report_age_ms(survey->cluster, node, reports[i].key);
 
         if (age_ms < 0 || age_ms > reports[i].stale_ms) {
             add_stale(survey, reports[i].kind, node, reports[i].daemon, age_ms);
@@ -76,7 +62,7 @@ static void
 add_unchecked(Survey *survey, FindingKind kind, const char *node)
 {
     add_stale(survey, kind, node, "quorate-schedd",
-              report_age_ms(survey->cfs, node, STATISTICS_KEY));
+              monitor_report_age_ms(survey->cluster, node, STATISTICS_KEY));
 }
 
 /* A node that has just joined or booted is in no report of the links yet. */

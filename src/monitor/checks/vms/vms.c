@@ -1,37 +1,14 @@
 #include "monitor/checks/table.h"
+#include "monitor/facts/vm_evidence.h"
 #include "storage/volume/claim_conflicts.h"
-#include "view/samples.h"
-
-/* Without quorum, a VM of an offline node may run on the other side. */
-static bool
-is_known_to_be_off(const Survey *survey, const ViewSample *vm)
-{
-    return monitor_is_quorate(survey->cluster) && !g_str_equal(vm->status, "running")
-           && (g_str_equal(vm->status, "stopped") || !monitor_is_online(survey->cluster, vm->node));
-}
 
 void
-check_vms(Survey *survey)
+check_evidence(Survey *survey)
 {
-    for (guint i = 0; i < survey->vms->len; i++) {
-        const ViewSample *vm = survey->vms->pdata[i];
-        const char *const nodes[] = { vm->node, nullptr };
-        const char *state = vm->ha_state ?: "";
+    g_autoptr(GArray) vms = vm_evidence_read(survey);
 
-        if (!g_str_equal(vm->status, "running")) {
-            if ((g_str_equal(state, "started") || g_str_equal(state, "fence"))
-                && is_known_to_be_off(survey, vm)) {
-                FOUND(survey, FINDING_VM_NOT_RUNNING, .vmid = vm->vmid);
-            }
-        } else if (survey->cluster->nodes->len < 2) {
-            FOUND(survey, FINDING_SINGLE_NODE, .nodes = nodes);
-        } else if (*state == '\0') {
-            FOUND(survey, FINDING_VM_UNPROTECTED, .vmid = vm->vmid, .nodes = nodes,
-                  .cause = "not-ha");
-        } else if (g_str_equal(state, "ignored")) {
-            FOUND(survey, FINDING_VM_IGNORED, .vmid = vm->vmid, .nodes = nodes, .cause = "ignored");
-        }
-    }
+    evidence_add_findings(survey->findings, (const VmEvidence *)(void *)vms->data, vms->len,
+                          survey->cluster->nodes->len < 2, survey->cluster->now_s);
 }
 
 static void
@@ -47,7 +24,7 @@ add_writers(const ClaimHolder *one, const ClaimHolder *other, gpointer data)
     g_autoptr(GArray) keeper = g_array_new(FALSE, FALSE, sizeof(uint32_t));
 
     FOUND((Survey *)data, FINDING_TWO_WRITERS, .vmid = goes->vmid, .drive = goes->key,
-          .volume = goes->volume, .subject = stays->key,
+          .node = (is_owner ? one : other)->node, .volume = goes->volume, .subject = stays->key,
           .vmids = g_array_append_val(keeper, stays->vmid));
 }
 

@@ -221,6 +221,31 @@ test_failed_run(void)
     g_assert_cmpstr(state->result, ==, "OK");
 }
 
+static void
+test_failed_steps(void)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_parse(nullptr);
+
+    begin(state, "100,101");
+    backup_job_state_fail_step(state, BACKUP_STEP_RETENTION);
+    backup_job_state_finish(state, 100, nullptr);
+    g_assert_null(state->failed_steps); /* the run is not complete */
+    g_autofree char *text = backup_job_state_text(state);
+    g_autoptr(BackupJobState) next = backup_job_state_parse(text);
+    backup_job_state_fail_step(next, BACKUP_STEP_RETENTION);
+    backup_job_state_finish(next, 101, nullptr);
+    g_assert_cmpstr(next->result, ==, "OK");
+    g_assert_cmpstr(next->failed_steps, ==, "retention");
+
+    backup_job_state_fail_step(next, BACKUP_STEP_CONFIGURATION);
+    backup_job_state_fail_run(next, "no directory");
+    g_assert_cmpstr(next->failed_steps, ==, "configuration retention");
+    begin(next, "100");
+    g_assert_nonnull(next->failed_steps); /* until another run has succeeded */
+    backup_job_state_finish(next, 100, nullptr);
+    g_assert_null(next->failed_steps);
+}
+
 static int64_t
 every_thousand(int64_t after_s, gpointer data)
 {
@@ -285,6 +310,7 @@ main(int argc, char **argv)
     g_test_add_func("/backup/overdue", test_overdue);
     g_test_add_func("/backup/missed-vms", test_missed_vms);
     g_test_add_func("/backup/failed-run", test_failed_run);
+    g_test_add_func("/backup/failed-steps", test_failed_steps);
     g_test_add_func("/backup/age", test_age);
     g_test_add_func("/backup/success-at-size-limit", test_success_at_size_limit);
     return g_test_run();
