@@ -104,6 +104,17 @@ journey('with the rest accepted, the cluster is safe, and a verdict that is not 
     await it.unroute('**/cluster/verdict');
 });
 
+journey("a VM's page shows its evidence", async (it) => {
+    const evidence = it.getByRole('region', { name: 'Is it safe?' });
+    await go(it, '/guest/102');
+    await evidence.getByText(/^It ran on node1 .* ago/).waitFor();
+    await evidence.getByText(/^It restarts on node[23], and loses the last/).waitFor();
+    await evidence.getByText(/old, and not verified/).waitFor();
+    await evidence.getByText('It has no backup.').waitFor();
+    await inspect(it, 'verdict-evidence');
+    await go(it, '/dc/overview');
+});
+
 journey('many VMs with one finding are one entry, and are accepted singly or together', async (it) => {
     const create = 'for vmid in $(seq 200 229); do printf "memory: 32\\nconfine: 0\\n" > $0/$vmid.conf; done';
     on('node2', 'sh', '-ec', create, '/etc/pve/nodes/node2/qemu-server');

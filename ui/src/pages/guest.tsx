@@ -14,6 +14,7 @@ import { openTask, taskText, watch } from '../parts/task.tsx';
 import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
 import { ConsoleTab } from './display.tsx';
+import { VmEvidence } from './evidence.tsx';
 import { firewallTab } from './firewall/tab.tsx';
 import { guestActions, mayBeUnlocked, openConsole, power, unlock, unlockRefusal } from './guest-actions.ts';
 import { GuestHa, WhyHere } from './guest-ha.tsx';
@@ -213,6 +214,7 @@ function Summary({ guest }: { guest: Resource }) {
                 </Card>
                 <WhyHere guest={guest} />
             </div>
+            <VmEvidence guest={guest} />
             <Card title={t('Notes')} icon="edit">
                 <Show of={config}>
                     {(data) => (
