@@ -1,8 +1,7 @@
 """An administrator pastes the command that a finding prints, without thinking about it."""
 import re
 
-from line_slips import JOB_DELAY_S
-from slips import LOCAL_ROOT, REPLICA_S, START_S
+from slips import LOCAL_ROOT, REPLICA_S
 from storage_slips import Mount
 
 MANUAL_BACKUPS = 4  # more than the advised job keeps
@@ -70,9 +69,6 @@ def add_backup_job(run):
     job, = (f"/cluster/backup/{job['id']}" for job in run.cluster.get("/cluster/backup", run.node)
             if str(job.get("vmid")) == str(vm.vmid))
     run.later(run.node, "pvesh", "delete", job)
-    soon = run.on(run.node, "date", "-d", f"+{2 * JOB_DELAY_S} seconds", "+%F %T").strip()
-    run.must(run.node, "pvesh", "set", job, "--schedule", soon)
-    run.await_that("the job has run", lambda: run.cluster.get(job, run.node).get("last-result"), START_S)
     run.insist("the job's backup", lambda: run.note_backups(vm, storage), REPLICA_S)
     run.require_backups()
 

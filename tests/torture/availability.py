@@ -1,4 +1,4 @@
-"""Checks 9, 10 and 12: VMs run and respond, planned work ends, and the doctor reports only what is broken."""
+"""Checks 9, 10, 12 and 21: VMs run and respond, planned work ends, and the doctor and the verdict report what is broken."""
 import contextlib
 import pathlib
 import re
@@ -6,6 +6,7 @@ import time
 
 import replicas
 import settle
+import verdicts
 from cluster import Refused, Unknown
 from copies import census, copy_holders
 from remedies import AFTER_COMMAND_S, Remedies
@@ -14,13 +15,9 @@ from setup import until_done
 FAILOVER_S = 55  # beyond the tolerance: the lease, 30 s for a node with a replica, and the starts
 GOES_DOWN_S = 100  # less than the 120 s after which a lab host no longer waits for its LRM
 RESPONDS_S, DOCTOR_S = 20, 75
-# The risks of the lab, and of configurations that the operations may choose: a check of the doctor, and its text.
-RISKS = {
-    "no-kvm": "", "config-backup": "", "backup": "", "notification": "has ever worked", "watchdog": "has not been tested",
-    "fence-device": "has not passed a test", "replica-durability": "",
-    "recovery": "that HA does not recover|cannot be recovered if node",
-}
-WITHOUT_A_NODE = ("recovery", "replica-sync", "replica-age", "redundancy")
+# The kinds of findings that the loss of any node causes.
+WITHOUT_A_NODE = ("quorum-at-risk", "vm-stays-down", "recovery-at-risk", "overcommit", "survivors-suspended", "node-not-ready",
+                  "failover-unknown", "replica-sync", "replica-age", "redundancy")
 
 
 def holds_within(seconds, condition, every_s=0.5):
@@ -112,6 +109,7 @@ def check_without(world, node, images, extra_s=0, then=None):
         then()
     if all_run:
         world.violations += [*replicas.check_jobs(world, 0), *doctor(world)]
+    world.violations += verdict(world)
     world.lost.remove(node)
 
 
@@ -124,23 +122,29 @@ def lacks_hourly_backup(world):
 
 
 def is_true(world, finding):
-    if finding["check"] in RISKS and re.search(RISKS[finding["check"]], finding["text"]):
+    kind, vmid = finding["kind"], finding.get("vmid")
+    if kind in verdicts.STANDING and finding.get("case") != "overdue":
         return True
-    if finding["check"] == "unencrypted":
+    if kind == "vm-stays-down" and finding.get("nodes"):  # a prediction, which check 8 compares
+        return True
+    if kind == "unencrypted":
         return world.setup["options"].get("migration") == "insecure"
-    if finding["check"] == "backup-age" and finding["text"].endswith(f": {world.setup['vms'][-1]['vmid']}"):
+    if (kind in ("backup-overdue", "no-backup") and vmid == world.setup["vms"][-1]["vmid"]) or (
+            kind == "backup-job-failed" and finding["job"] == "hourly"):
         return lacks_hourly_backup(world)
-    if finding["check"] == "diverged-data" and finding["node"] not in world.lost:
-        return any(image.vmid == finding["vmid"] and image.is_diverged for image in census(world.cluster, [finding["node"]]))
+    if kind == "vm-down":
+        return not world.observers.alive(vmid)
+    if kind == "diverged-data" and finding["node"] not in world.lost:
+        return any(image.vmid == vmid and image.is_diverged for image in census(world.cluster, [finding["node"]]))
     if not world.lost:
         return False
     stranded = {vmid for vmid, reports in list(world.observers.reports.items()) if reports[-1].node in world.lost}
-    return (finding["check"] in WITHOUT_A_NODE or finding.get("node") in world.lost or finding.get("vmid") in stranded
-            or any(f"'{node}'" in finding["text"] for node in world.lost))
+    nodes = {finding.get("node"), finding.get("target"), *finding.get("nodes", [])}
+    return kind in WITHOUT_A_NODE or vmid in stranded or bool(nodes & world.lost)
 
 
 def doctor(world):
-    untrue = [{"check": "doctor", "text": "it does not respond"}]
+    untrue = [{"kind": "doctor", "text": "it does not respond"}]
 
     def is_content():
         findings = world.cluster.get("/cluster/doctor", world.online()[0])["findings"]
@@ -152,4 +156,18 @@ def doctor(world):
     if time.monotonic() > began + 3:
         world.log(f"waited {time.monotonic() - began:.0f} s for the doctor")
     for finding in untrue:
-        yield 12, f"the doctor reports what the round has not left broken: {finding['check']}: {finding['text']}"
+        yield 12, f"the doctor reports what the round has not left broken: {finding['kind']}: {finding['text']}"
+
+
+def verdict(world):
+    objections = ["it does not respond"]
+
+    def agrees():
+        account, objections[:] = verdicts.compare(world)
+        if not objections:
+            world.log(f"the verdict agrees: VMs down {sorted(account.down)}, replicas missing {sorted(account.replicas - account.images)}")
+        return not objections
+
+    holds_within(DOCTOR_S, agrees, 3)
+    for objection in objections:
+        yield 21, f"the verdict differs from the test's account: {objection}"

@@ -57,6 +57,7 @@ class Checks:
             found += replicas.check_jobs(world, healed)
             found += availability.doctor(world)
             found += self.job_runs_once()
+        found += availability.verdict(world)
         found += world.traffic.check()
         for vmid, facts in seen.items():
             world.vms[vmid].settle(facts)
