@@ -20,13 +20,13 @@ journey('an unprotected VM is named first, and every warning has a way out', asy
     await verdict(it).getByRole('button', { name: 'Protect' }).waitFor();
     await inspect(it, 'verdict-at-risk');
     await it.getByRole('button', { name: /^Show findings/ }).click();
-    await row(it, /watchdog of node1.*The same applies to node2 and node3/)
-        .getByRole('button', { name: 'Show each (3)' })
+    await row(it, /watchdog of node2.*The same applies to node3/)
+        .getByRole('button', { name: 'Show each (2)' })
         .click();
-    await member(it, /watchdog of node2/)
+    await member(it, /watchdog of node3/)
         .getByRole('button', { name: 'Test the watchdog' })
         .waitFor();
-    await member(it, /watchdog of node2/).scrollIntoViewIfNeeded();
+    await member(it, /watchdog of node3/).scrollIntoViewIfNeeded();
     await inspect(it, 'verdict-findings');
 });
 
@@ -146,7 +146,7 @@ journey('many VMs with one finding are one entry, and are accepted singly or tog
 journey('the button of a group acts on all its VMs, and findings are in German too', async (it) => {
     for (const vmid of ['110', '111', '112'])
         on('node3', 'qm', 'create', vmid, '--memory', '32', '--args', '-boot reboot-timeout=-1', '--start', '1');
-    await row(it, /VM 110 would not restart.*VMs 111-112.*ha-manager protect 110 111 112/).scrollIntoViewIfNeeded();
+    await row(it, /VM 110 would not restart.*VMs 111-112.*110 111 112.*ha-manager protect/).scrollIntoViewIfNeeded();
     await inspect(it, 'verdict-group');
     await it.getByRole('button', { name: 'User root@pam' }).click();
     await it.getByRole('menuitem', { name: 'Deutsch' }).click();

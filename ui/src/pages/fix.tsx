@@ -32,8 +32,7 @@ function actionOf(finding: Finding): Action | undefined {
     const guest = vms.length === 1 ? vms[0] : undefined;
     if (finding.case === 'preflight') return undefined;
     if (guest && kind === 'vm-unprotected') return { text: t('Protect'), run: () => protect(guest) };
-    if (kind === 'vm-unprotected' && vms.length > 1 && !finding.case)
-        return { text: t('Protect'), run: () => bulk('protect', vms) };
+    if (kind === 'vm-unprotected' && vms.length > 1) return { text: t('Protect'), run: () => bulk('protect', vms) };
     if (vms.length > 0 && (cause === 'local-disk' || kind === 'domain-no-replica'))
         return { text: t('Replicate'), run: () => (guest ? protect(guest, true) : bulk('replicate', vms)) };
     switch (kind) {
