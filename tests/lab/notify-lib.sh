@@ -33,6 +33,10 @@ receiver_start() {
     within 60 test -e "$receiver_dir/received" || { sed 's/^/# /' "$receiver_dir/log"; exit 1; }
 }
 
+# await_first_minute [SECONDS]: some alerts wait for a minute after a boot. Set booted_s=$SECONDS after one.
+booted_s=0
+await_first_minute() { while [ $((SECONDS - booted_s)) -lt "${1:-62}" ]; do sleep 1; done; }
+
 # make_certificate DIRECTORY DAYS: cert.pem and key.pem, self-signed, for the receiver's address
 make_certificate() {
     printf '%s\n' 'cn = receiver' "ip_address = $RECEIVER" "expiration_days = $2" ca signing_key tls_www_server > "$1/template"

@@ -12,7 +12,6 @@ receiver_start
 in_sync() { job_has node1 100-0 '."in-sync" == 1'; }
 alerts() { received '.fields.state != "end"' 'map(.fields.type) | unique | join(" ")' | jq -r .; }
 forget_alerts() { : > "$receiver_dir/received"; }
-await_first_minute() { while [ $((SECONDS - booted_s)) -lt "$1" ]; do sleep 1; done; } # SECONDS since the last boot
 power_on() { lab power on node3 && within 120 node_has_booted node3 && booted_s=$SECONDS && within 120 in_sync; }
 # A node that is down is found after 20 to 25 s, and the event is sent 5 s later.
 shut_down() { lab shutdown node3 && within 120 node_is_off node3 && within 60 job_has node1 101-0 '.fail_count > 0' && sleep 35; }
@@ -23,14 +22,14 @@ guest_create_idle node1 100 --virtio0 local:0.001 --start 1 > /dev/null && guest
 ok "two VMs are replicated to node3" || exit
 add_webhook node1 hook && on node1 pvesh create $NOTIFY/matchers --name all --target hook --match-severity warning,error
 ok "a webhook gets all warnings and errors" || exit
-await_first_minute 62
+await_first_minute
 
 if [ "${2:-}" != short ]; then
     shut_down && power_on && await_first_minute 75; ok "node3 is shut down, and comes back"
     same "$(alerts)" "" "nothing is sent"
     lab power off node3
     soon 60 "*node-down*replication*" "a power cut is reported" alerts
-    power_on && await_first_minute 62; ok "node3 comes back again"
+    power_on && await_first_minute; ok "node3 comes back again"
     forget_alerts
 fi
 

@@ -27,7 +27,7 @@ ok "the VM with network-loss goes to a node that has an uplink"
 soon 30 '*"id":"100"*' "by migration" on node1 pvesh get /nodes/node1/tasks --typefilter qmigrate --output-format json
 guest_runs_on 101 node1
 ok "the other VM stays"
-soon 60 "*node1*has no uplink*" "the loss is notified" on node5 pvesh get /cluster/notifications/history --output-format json
+soon 120 "*node1*has no uplink*" "the loss is notified, at the latest after the node's first minute" on node5 pvesh get /cluster/notifications/history --output-format json
 is "$(on node5 ha-manager explain vm:102)" "*node2*no uplink*" "explain names the cause"
 
 lab power off node4
