@@ -166,8 +166,8 @@ export async function eventually(what: string, holds: () => boolean): Promise<vo
     assert.fail(`${what} ${failure}`);
 }
 
-/** Warnings about failures and replicas. The others are about the lab's machine and setup, such as KVM or backups. */
-const ABOUT_HA = /^(vm-|ha-|quorum|overcommit|node-|replica|disarmed|recovery|maintenance)/;
+/** Warnings about failures and replicas. The others are about the lab's machine and setup, such as KVM, backups or verifications. */
+const ABOUT_HA = /^(vm-|ha-|quorum|overcommit|node-|replica(?!-unverified)|disarmed|recovery|maintenance)/;
 
 /** Accepts the warnings that a lab has, and waits until the server and the overview find nothing else. */
 export async function isSafe(page: Page): Promise<void> {
