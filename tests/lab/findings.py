@@ -23,6 +23,7 @@ UNPROVEN = {
     "config-file/unchecked": "quorate-cfsd has to fail between two requests of one verdict",
     "link-down/flapping": "it ends only after ten minutes",
     "stale-report": "a hung quorate-cfsd is killed and restarted before its report is stale",
+    "no-evidence": "each lasting cause that is known has a finding of its own; test_evidence.c covers this row",
     "stale-report/links": "it lasts only until the first report of a daemon that has just started",
     "stale-report/storages": "it lasts only until the first report of a daemon that has just started",
     "version/option": "it needs a node of an older release",

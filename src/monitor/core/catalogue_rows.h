@@ -57,7 +57,7 @@ ROW(BACKUPS_UNKNOWN, "backups-unknown", UNKNOWN, "The backups are unknown: {reas
 ROW(NO_EVIDENCE, "no-evidence", WARNING,
     "VM {vmid} is not known to be safe: [{cause=status}no node confirms whether it runs|{cause=restart}no node is known on which it would restart|"
     "{cause=replica}job {job} has not reported a usable replica on {target}|no backup of it is recorded]",
-    "This ends when a start, a migration or a first replication has finished. For what is known, run: pvecm verdict --evidence 1",
+    "A node may not have reported a recent change yet. For what is known, run: pvecm verdict --evidence 1",
     .identity = "cause job", .flags = ALLOWS_UPDATE)
 ROW(ACCEPTANCES_UNKNOWN, "acceptances-unknown", UNKNOWN, "The accepted findings are unknown: {reason}",
     "Remove a damaged file, and accept the findings again.", .flags = ALLOWS_UPDATE)

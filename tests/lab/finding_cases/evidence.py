@@ -27,13 +27,10 @@ def lost_node():
     eventually(found.fix)
 
 
-@case("vms", "no-evidence", "replica-unverified")
+@case("vms", "replica-unverified")
 def first_replica():
-    vm = idle_vm("node1", disk="local:0.2,format=raw")
-    on("node1", f"""qemu-io -f raw -c 'write -q -P 1 0 30M' /var/lib/vz/images/{vm}/vm-{vm}-disk-0.raw
-        pvesr create-local-job {vm}-0 node2 --schedule yearly --rate 1""")
-    see("no-evidence", vmid=vm, cause="replica").ends()
-    on("node1", f"pvesr update {vm}-0 --delete rate")
+    vm = idle_vm("node1", disk="local:0.004")
+    replicate(vm)
     see("replica-unverified", vmid=vm).fix()
 
 

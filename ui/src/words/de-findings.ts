@@ -131,7 +131,7 @@ export const deFindings: Record<string, Wording> = {
         'Es ist nicht belegt, dass VM {vmid} sicher ist: [{cause=status}Kein Knoten bestätigt, ob sie läuft|' +
             '{cause=restart}Es ist kein Knoten bekannt, auf dem sie neu starten würde|' +
             '{cause=replica}Der Auftrag {job} hat kein brauchbares Replikat auf {target} gemeldet|Es ist keine Sicherung von ihr verzeichnet]',
-        'Das endet, sobald ein Start, eine Migration oder eine erste Replikation abgeschlossen ist. Was bekannt ist, zeigt: pvecm verdict --evidence 1',
+        'Vielleicht hat ein Knoten eine Änderung noch nicht gemeldet. Was bekannt ist, zeigt: pvecm verdict --evidence 1',
     ],
     'acceptances-unknown': [
         'Die akzeptierten Befunde sind unbekannt: {reason}',
