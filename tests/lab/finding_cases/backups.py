@@ -1,5 +1,11 @@
 """Findings about backups and notifications."""
-from finding_proof import *
+import json
+import os
+import time
+from pathlib import Path
+
+from finding_proof import (add_webhook, case, dir_storage, eventually, expect, get, ha_vm, idle_vm, needs, new_vmid, on, see,
+                           undo, until, write)
 
 
 def backup_job(vms, options):
@@ -70,8 +76,10 @@ def damaged_repository():
     restic_storage("vault")
     see("backup-password", storage="vault").fix()
     vm = idle_vm("node1", disk="shared:0.004,format=raw")
-    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=2 conv=notrunc; vzdump {vm} --storage vault
-        pack=$(ls -S /mnt/shared/vault/*-vm-{vm}-*/data/*/* | head -n 1); echo damage | dd of=$pack bs=1 seek=4096 conv=notrunc
+    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=2 conv=notrunc
+        vzdump {vm} --storage vault
+        pack=$(ls -S /mnt/shared/vault/*-vm-{vm}-*/data/*/* | head -n 1)
+        echo damage | dd of=$pack bs=1 seek=4096 conv=notrunc
         ! pvesm verify vault --full 1""")
     see("backup-damaged", vmid=vm).fix()
     path = "/etc/pve/priv/restic/vault.json"
@@ -86,7 +94,8 @@ def interrupted_live_restore():
     on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{original}/vm-{original}-disk-0.raw bs=1M count=3 conv=notrunc
         vzdump {original} --storage origin""")
     vm = new_vmid()
-    on("node1", f"qmrestore $(pvesm list origin | grep -o '^origin:[^ ]*') {vm} --live-restore 1 --bwlimit 64 > /dev/null 2>&1 &")
+    on("node1", f"qmrestore $(pvesm list origin | grep -o '^origin:[^ ]*') {vm} "
+                "--live-restore 1 --bwlimit 64 > /dev/null 2>&1 &")
     until("node1", f"qm monitor {vm} 'info block-jobs' | grep mirror")
     on("node1", f"kill -KILL $(cat /run/qemu-server/{vm}.pid)")
     eventually(see("vm-locked/live-restore", vmid=vm).run().ends)

@@ -181,11 +181,13 @@ def firewalls():
 
 
 @case("alone", "keys/damaged", "keys/unfinished", "keys")
-def keys():
+def key_rotations():
     write("node1", "/etc/pve/priv/key-rotation.json", "{")
     see("keys/damaged").fix()
     on("node1", """pvecm rotate-keys > /dev/null 2>&1 &
-        timeout 60 sh -c 'until [ -e /etc/corosync/authkey.next ]; do sleep 0.01; done'; kill -KILL $(pgrep -P $!) $!""")
+        timeout 60 sh -c 'until [ -e /etc/corosync/authkey.next ]; do sleep 0.01; done'
+        pid=$(grep -o '^UPID:[^ ]*:rotatekeys:' /var/log/pve/tasks/active | sort -t : -k 5 | tail -n 1 | cut -d : -f 3)
+        kill -KILL $((16#$pid))""")
     see("keys/unfinished").fix()
     # The rotation that follows a removal needs the API of each node.
     on("node1", "pvecm addnode node9 --link0 10.77.0.9 --link1 10.77.1.9")

@@ -1,5 +1,7 @@
 """Findings about evidence that a VM lacks, and about VMs outside HA that are down."""
-from finding_proof import *
+import json
+
+from finding_proof import case, current, eventually, idle_vm, lab, needs, on, replicate, see, undo, whole, write
 
 
 def job_for(vm, options):

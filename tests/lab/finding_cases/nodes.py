@@ -41,8 +41,8 @@ def power_loss():
     lab("power", "off", "node3")
     findings = [see("node-down", node="node3"), see("ha-held", vmid=tied), see("quorum-at-risk"),
                 see("domain-quorum"), see("replication/unusable", vmid=replicated)]
-    findings[1].run_named("ha-manager explain")
-    findings[4].run_named("pvesr copies")
+    findings.pop(1).fix()
+    findings[3].run_named("pvesr copies")
     on("node1", "pvecm rotate-keys")
     missed = see("keys/missed", node="node3")
     lab("power", "on", "node3")

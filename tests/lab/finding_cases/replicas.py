@@ -43,7 +43,7 @@ def failing_job():
     on("node1", f"pvesr create-local-job {vm}-0 node2 --schedule yearly")
     found = see("replication", vmid=vm)
     status = found.run_named("pvesr status", "node1")
-    expect(f"images/{vm}" in status, f"the status lacks the error: {status}")
+    expect("Not a directory" in status, f"the status lacks the error: {status}")
     on("node2", f"rm /var/lib/vz/images/{vm}")
     until("node1", f"pvesr run {vm}-0")
     found.ends()

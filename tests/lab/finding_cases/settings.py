@@ -110,13 +110,13 @@ def realms():
         see(row, name=name).fix()
 
 
-def make_certificate(node, name, hours_left, signer="--generate-self-signed"):
+def make_certificate(node, name, hours_left):
     """Creates /run/NAME.pem for the key /run/NAME.key, which it creates if there is none."""
     end = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(time.time() + 3600 * hours_left))
     write(node, f"/run/{name}.template",
           f'cn = {node}\nactivation_date = "2020-01-01 00:00:00 UTC"\nexpiration_date = "{end}"\ntls_www_server\n')
     on(node, f"""cd /run; [ -e {name}.key ] || certtool --generate-privkey --key-type ecdsa --outfile {name}.key
-        certtool {signer} --load-privkey {name}.key --template {name}.template --outfile {name}.pem""")
+        certtool --generate-self-signed --load-privkey {name}.key --template {name}.template --outfile {name}.pem""")
 
 
 @case("files", "certificate", "certificate/urgent", "certificate/expired")
@@ -128,6 +128,14 @@ def custom_certificate():
         on("node3", "cp /run/old.key /etc/pve/local/pveproxy-ssl.key; cp /run/old.pem /etc/pve/local/pveproxy-ssl.pem")
         current.received = len(notifications())
         see(row, node="node3", cause="custom").fix(CERTIFICATE="/run/new.pem", KEY="/run/new.key")
+
+
+@case("alone", "certificate")
+def node_certificate():
+    on("node3", """cd /etc/pve; openssl x509 -x509toreq -in local/pve-ssl.pem -key local/pve-ssl.key -out /run/short.csr
+        openssl x509 -req -in /run/short.csr -CA pve-root-ca.pem -CAkey priv/pve-root-ca.key -set_serial 9 -days 20 \\
+            -out /run/short.pem; cp /run/short.pem local/pve-ssl.pem""")
+    see("certificate", node="node3", file="pve-ssl.pem").fix()
 
 
 # ------------------------------------------------------------------ files
