@@ -16,8 +16,8 @@ FAILOVER_S = 55  # beyond the tolerance: the lease, 30 s for a node with a repli
 GOES_DOWN_S = 100  # less than the 120 s after which a lab host no longer waits for its LRM
 RESPONDS_S, DOCTOR_S = 20, 75
 # The kinds of findings that the loss of any node causes.
-WITHOUT_A_NODE = ("quorum-at-risk", "vm-stays-down", "recovery-at-risk", "overcommit", "survivors-suspended", "node-not-ready",
-                  "failover-unknown", "replica-sync", "replica-age", "redundancy")
+WITHOUT_A_NODE = ("quorum-at-risk", "vm-stays-down", "recovery-at-risk", "overcommit", "survivors-suspended",
+                  "node-not-ready", "failover-unknown", "replica-sync", "replica-age", "redundancy")
 
 
 def holds_within(seconds, condition, every_s=0.5):
@@ -165,7 +165,8 @@ def verdict(world):
     def agrees():
         account, objections[:] = verdicts.compare(world)
         if not objections:
-            world.log(f"the verdict agrees: VMs down {sorted(account.down)}, replicas missing {sorted(account.replicas - account.images)}")
+            missing = sorted(account.replicas - account.images)
+            world.log(f"the verdict agrees: VMs down {sorted(account.down)}, replicas missing {missing}")
         return not objections
 
     holds_within(DOCTOR_S, agrees, 3)

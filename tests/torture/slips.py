@@ -22,7 +22,8 @@ DATA, BACKUPS, VERDICT, WORKS = 17, 18, 19, 20  # the checks
 LOCAL_ROOT, SHARED_ROOT = "/var/lib/vz/slips", "/mnt/shared/slips"
 COMMAND_S, RETRY_S, START_S, FINDING_S, REPLICA_S = 90, 30, 90, 60, 45
 # Findings that a VM of a slip has anyway.
-STANDING = ("backup-never-verified", "backup-on-same-node", "confinement", "no-backup-job", "no-kvm", "replica-unverified", "vm-unprotected")
+STANDING = ("backup-never-verified", "backup-on-same-node", "confinement", "no-backup-job", "no-kvm",
+            "replica-unverified", "vm-unprotected")
 COMMAND = re.compile(r"(?<!')\b(ha-manager|pvecm|pvesh|pvesm|pvesr|qm) [a-z].*")  # a quoted one only shows more
 # The node's own write comes after all that was acknowledged anywhere.
 CAUGHT_UP = 'mkdir -p /etc/pve/caught-up && rmdir /etc/pve/caught-up; exec "$@"'

@@ -4,9 +4,9 @@ import dataclasses
 from copies import census
 
 # What the lab and the drawn configuration always have. An administrator would accept these, so they make no verdict unsafe.
-STANDING = {"no-kvm", "no-config-backup", "no-backup-job", "no-backup", "no-notification", "watchdog-untested", "fence-device",
-            "replica-durability", "replica-unverified", "backup-never-verified", "backup-on-same-node", "vm-unprotected",
-            "confinement"}
+STANDING = {"no-kvm", "no-config-backup", "no-backup-job", "no-backup", "no-notification", "watchdog-untested",
+            "fence-device", "replica-durability", "replica-unverified", "backup-never-verified", "backup-on-same-node",
+            "vm-unprotected", "confinement"}
 
 
 @dataclasses.dataclass
