@@ -18,7 +18,7 @@ soon 60 1 "one node may fail" metric 'quorate_ha_tolerated_node_failures{id="clu
 export_has() { get node1 /cluster/metrics/export "${@:2}" | holds ".data | $1"; }
 within 60 export_has 'map(select(.id | startswith("node/"))) | length == 45'; ok "the export has 15 values of each node"
 
-await_first_minute
+await_first_minute 62
 # These run side by side, because each takes half a minute.
 on node1 qm create 100 --memory 32 --scsi0 local:0.01 && on node1 pvesr create-local-job 100-0 node3 --schedule '*/30'
 within 120 job_copied_since node1 100-0 0

@@ -51,8 +51,8 @@ same_image node1 "$disk" raw "$restored" raw; ok "with the same disk"
 is "$(run node1 pvesm verify vault --vmid 100)" "*all of its data*exit 0" "restic finds no error"
 content vault | holds 'length == 1 and (.[0] | .notes == "a,b 100" and .verification.state == "ok" and .encrypted == "1")'
 ok "the list shows that, and the notes"
-backups() { n pvecm summary --since 1h --output-format json | jq -c '.backups | [.made, .verified, .damaged[].vmid]'; }
-same "$(backups)" "[1,1]" "the summary counts the backup and its verification"
+summed_up() { n pvecm summary --since 1h --output-format json | jq -c '.backups | [.made, .verified, .damaged[].vmid]'; }
+same "$(summed_up)" "[1,1]" "the summary counts the backup and its verification"
 
 # The storage loses a pack of the newest backup. restic-losses.sh mixes such faults by a seed.
 states() { content vault | jq -r 'sort_by(.ctime) | map(.verification.state // "-") | join(" ")'; }
@@ -60,7 +60,7 @@ n dd if=/dev/urandom of="$disk" bs=1M seek=30 count=2 conv=notrunc status=none &
     n vzdump 100 --storage vault --quiet --prune-backups keep-last=3 && n sh -c 'rm "$(ls -S "$0"/data/*/* | head -n 1)"' "$repo"
 n pvesm prune-backups vault --keep-last 1 > /dev/null
 same "$(states)" "ok failed" "a retention sees a lost pack, and keeps the last intact backup"
-same "$(backups)" "[1,0,100]" "the summary names the damage"
+same "$(summed_up)" "[1,0,100]" "the summary names the damage"
 is "$(run node1 vzdump 100 --storage vault --prune-backups keep-last=3)" "*virtio0: incremental*virtio0: read 2.0 MiB*exit 0" \
     "the next backup reads the lost chunks again"
 dumps "$repo" virtio0 "$disk" raw && same "$(states)" "ok - -" "which completes the damaged one too"

@@ -123,7 +123,9 @@ set_command(JsonObject *group, const GPtrArray *findings)
     for (guint i = 0; i < parts.lists->len; i++) {
         g_autofree char *command = common_command(parts.lists->pdata[i]);
 
-        g_string_append_printf(line, "%s%s", line->len > 0 && *command ? " && " : "", command);
+        if (command != nullptr && *command != '\0') {
+            g_string_append_printf(line, "%s%s", line->len > 0 ? " && " : "", command);
+        }
     }
     q_json_set_optional(group, "command", line->len > 0 ? line->str : nullptr);
 }

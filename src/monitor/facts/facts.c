@@ -59,7 +59,8 @@ monitor_cluster_free(MonitorCluster *cluster)
 const MonitorNode *
 monitor_node(const MonitorCluster *cluster, const char *name)
 {
-    MONITOR_EACH_NODE (cluster, node) {
+    MONITOR_EACH_NODE(cluster, node)
+    {
         if (g_strcmp0(node->name, name) == 0) {
             return node;
         }
@@ -328,9 +329,10 @@ take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *con
         job->problem = g_strdup(q_json_string(row, "replica-problem", NULL));
         g_autoptr(Verification) verification = verify_record_read(cluster->cfs, settings, NULL);
         job->damage = verification != NULL ? verification_remedy(verification, settings) : NULL;
-        const char *verified = verification != nullptr ? verification_state(verification) : nullptr;
-        job->verified_s =
-            q_is_word_of("ok repaired", verified ?: "-") ? verification->started_s : 0;
+        if (verification != nullptr
+            && q_is_word_of("ok repaired", verification_state(verification) ?: "-")) {
+            job->verified_s = verification->started_s;
+        }
         job->has_verify_schedule = settings->verify_schedule != nullptr;
         job->sync = sync_job_is_active(settings);
         job->in_sync = q_json_bool(row, "in-sync", false);

@@ -8,23 +8,12 @@
 
 /* ------------------------------------------------------------------ findings */
 
-#define LINK(number)                                                                               \
-    {                                                                                              \
-        FINDING_LINK_DOWN, .node = "n1", .subject = number                                         \
-    }
-#define LOST(name, ...)                                                                            \
-    {                                                                                              \
-        FINDING_STAYS_DOWN, .vmid = 100, .nodes = (const char *const[]){ name, NULL },             \
-                            .reason = name, __VA_ARGS__                                            \
-    }
-#define OFFLINE(id)                                                                                \
-    {                                                                                              \
-        FINDING_STORAGE_OFFLINE, .node = "n1", .storage = id                                       \
-    }
-#define ON_N1(kind, why)                                                                           \
-    {                                                                                              \
-        kind, .node = "n1", .reason = why                                                          \
-    }
+/* clang-format off */
+#define LINK(number) { FINDING_LINK_DOWN, .node = "n1", .subject = (number) }
+#define LOST(name, ...) { FINDING_STAYS_DOWN, .vmid = 100, .nodes = (const char *const[]){ (name), NULL }, .reason = (name), __VA_ARGS__ }
+#define OFFLINE(id) { FINDING_STORAGE_OFFLINE, .node = "n1", .storage = (id) }
+#define ON_N1(kind, why) { (kind), .node = "n1", .reason = (why) }
+/* clang-format on */
 
 /* As the doctor lists them. @findings: up to two */
 static JsonArray *
