@@ -15,7 +15,7 @@ from finding_catalogue import kind_of
 
 PARALLEL_MAX = 12
 # These need nothing but a plain lab, and end within seconds.
-SHORT = {"config_lost", "confinement", "unencrypted", "failing_start", "start_waits_for_lock"}
+SHORT = {"config_lost", "confinement", "unencrypted", "start_waits_for_lock"}
 
 # Rows without a working case, and why. tests/house/test-findings keeps this list complete.
 UNPROVEN = {

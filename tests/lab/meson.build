@@ -20,8 +20,8 @@ shared_labs = {
   'two-nodes-api': ['2', 'api-compat', 'access', 'logout', 'api-edges', 'replication-reversal', 'volume-claims short', 'report short', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'host-checks-short', 'rolling-update-short', 'update-package short', 'preflight short', 'ha-rules',
     'rooms-short', 'faulty-lines', 'replication-sync-short', 'sdn'],
-  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'findings short', 'migrate-short', 'migrate-pause short', 'notify-short',
-    'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
+  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'migrate-short', 'migrate-pause short', 'notify-short',
+    'findings short', 'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'rejoin-short', 'replace-short'],
 }
 foreach name, words : shared_labs

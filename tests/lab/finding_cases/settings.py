@@ -230,14 +230,12 @@ def renamed_nic():
     found.ends()
 
 
-@case("files", "sdn")
-def zone_without_bridge():
-    bridge = "ip link add vmbr9 up type bridge vlan_filtering 1"
-    on("node1", f"""{bridge}; pvesh create /cluster/sdn/zones --zone tagged --type vlan --bridge vmbr9 --nodes node1
-        pvesh create /cluster/sdn/vnets --vnet ten --zone tagged --tag 10; pvesh set /cluster/sdn""")
-    undo("node1", "pvesh delete /cluster/sdn/vnets/ten; pvesh delete /cluster/sdn/zones/tagged; pvesh set /cluster/sdn")
-    idle_vm("node1", "--net0 virtio,bridge=ten", start=True)  # only a zone in use counts
-    on("node1", "ip link delete vmbr9")
+@case("alone", "sdn")
+def vnet_name_in_use():
+    on("node1", """pvesh create /cluster/sdn/zones --zone inner --type simple --nodes node1
+        pvesh create /cluster/sdn/vnets --vnet ten --zone inner; pvesh set /cluster/sdn""")
+    undo("node1", "pvesh delete /cluster/sdn/vnets/ten; pvesh delete /cluster/sdn/zones/inner; pvesh set /cluster/sdn")
+    on("node1", "systemctl stop quorate-netd; ip link delete ten; ip tuntap add ten mode tap; systemctl start quorate-netd")
     found = see("sdn", node="node1")
-    on("node1", bridge)
+    on("node1", "ip link delete ten")
     found.fix()
