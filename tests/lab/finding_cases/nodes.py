@@ -44,7 +44,7 @@ def power_loss():
     findings.pop(1).fix()
     findings[3].run_named("pvesr copies")
     on("node1", "pvecm rotate-keys")
-    missed = see("keys/missed", node="node3")
+    missed = see("keys/missed", at="node1", node="node3")
     lab("power", "on", "node3")
     here = see("keys/missed-here", at="node3")
     expect(here["command"] == missed["command"], "the nodes print different commands")
