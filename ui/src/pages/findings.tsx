@@ -175,7 +175,7 @@ function Row({ finding, isMember }: { finding: Finding; isMember?: boolean }) {
             )}
             {same && id !== undefined && (
                 <Button onClick={() => setOpen(!isOpen)}>
-                    {isOpen ? t('Hide each') : t('Show each ({n})', { n: same.count + 1 })}
+                    {isOpen ? t('Hide each') : `${t('Show each')} (${same.count + 1})`}
                 </Button>
             )}
             {same && isOpen && <Members of={finding} />}

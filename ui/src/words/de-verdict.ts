@@ -38,7 +38,7 @@ export const deVerdict: Record<string, string> = {
     'The same applies to {n:VM|VMs} {vmids}.': 'Dasselbe gilt für {n:VM|die VMs} {vmids}.',
     'The same applies to {nodes}.': 'Dasselbe gilt für {nodes}.',
     'Run on {node}:': 'Auf {node} ausführen:',
-    'Show each ({n})': 'Einzeln zeigen ({n})',
+    'Show each': 'Einzeln zeigen',
     'Hide each': 'Zusammenfassen',
     'All {n} findings of this kind': 'Alle {n} Befunde dieser Art',
     'Accepted by {user} on {time}: {reason}': 'Von {user} am {time} akzeptiert: {reason}',
