@@ -53,6 +53,8 @@ QUERIES = {
 }
 # Where a list names its objects otherwise than the path does.
 ID_KEYS = ["id", "name", "volid", "userid", "group", "subnet", "service"]
+# Where the objects below a path are in another list.
+LISTED_BY = {"/cluster/verdict/vms": "/nodes/node1/qemu"}
 # Well-formed names of objects that do not exist.
 MISSING = {"vmid": "4242", "sid": "vm:4242", "userid": "nobody@pve", "pos": "99", "revision": "999999", "cidr": "192.0.2.99",
            "volume": "local:iso/nothing.iso", "upid": "UPID:node1:00000001:00000001:00000001:x::root@pam:"}
@@ -101,6 +103,7 @@ class Api:
 
     def objects(self, path, name):
         """Values for the path parameter that follows this path."""
+        path = LISTED_BY.get(path, path)
         if "get" not in paths.get(template_of(path), {}):
             return []
         if path not in self.lists:

@@ -46,6 +46,8 @@ is "$(n pvesm alloc san 100 vm-100-disk-8 8M 2>&1)" "*lvremove $group/zeroing.no
 quiet lvremove -f $group/zeroing.node2.0
 
 quiet vgchange --uuid $group
+# A probe during that change fails, and the storage is then lost until the next one.
+within 60 lab_says "*another pool*" n pvesm list san
 is "$(n qm destroy 100 2>&1; volumes)" "*another pool*pvesm adopt san*vm-100-disk-0*" "another group with the same name is not used"
 quiet pvesm adopt san && within 30 quiet pvesm list san; ok "until it is adopted"
 
