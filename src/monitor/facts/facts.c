@@ -59,8 +59,7 @@ monitor_cluster_free(MonitorCluster *cluster)
 const MonitorNode *
 monitor_node(const MonitorCluster *cluster, const char *name)
 {
-    MONITOR_EACH_NODE(cluster, node)
-    {
+    MONITOR_EACH_NODE (cluster, node) {
         if (g_strcmp0(node->name, name) == 0) {
             return node;
         }

@@ -23,8 +23,7 @@ is_watched_here(const MonitorCluster *cluster, JsonObject *entry)
 static bool
 all_are_online(const MonitorCluster *cluster)
 {
-    MONITOR_EACH_NODE(cluster, node)
-    {
+    MONITOR_EACH_NODE (cluster, node) {
         if (!node->online) {
             return false;
         }

@@ -25,8 +25,7 @@ evacuation_target(Survey *survey, const char *node)
             return job->target;
         }
     }
-    MONITOR_EACH_NODE(survey->cluster, other)
-    {
+    MONITOR_EACH_NODE (survey->cluster, other) {
         if (runs_vms && other->online && !g_str_equal(other->name, node)) {
             return other->name;
         }
@@ -67,8 +66,7 @@ check_fencing(Survey *survey)
     if (survey->cluster->cluster == nullptr) {
         return;
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         const char *device;
 
         if (node->online) {

@@ -242,8 +242,7 @@ check_now(CfsClient *cfs)
 void
 check_host(Survey *survey)
 {
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         bool is_fresh = survey->reported == NULL && g_str_equal(node->name, survey->node);
         g_autoptr(JsonNode) rows = is_fresh ? check_now(survey->cfs)
                                    : node->online

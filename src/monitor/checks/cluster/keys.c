@@ -47,8 +47,7 @@ check_keys(Survey *survey)
     } else if (state->old_witness_identity != NULL) {
         check_witness(survey, state);
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (!node->online && rotation_has_missed(state, node->name)) {
             g_autofree char *address = cfs_node_address(cfs, own);
 

@@ -15,8 +15,7 @@ most_affected(const MonitorCluster *cluster, const GPtrArray *down)
     const MonitorNode *worst = NULL;
     guint most = 0;
 
-    MONITOR_EACH_NODE(cluster, node)
-    {
+    MONITOR_EACH_NODE (cluster, node) {
         guint count = 0;
 
         for (guint k = 0; k < down->len; k++) {
@@ -116,8 +115,7 @@ check_links(Survey *survey)
     for (int number = 0; number < COROSYNC_LINKS; number++) {
         check_link(survey, links, number);
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (survey->cluster->nodes->len > 1 && !reports_online_peer(links, node)) {
             survey_unknown(survey, "link/%s/", node->name);
         }

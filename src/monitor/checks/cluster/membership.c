@@ -15,8 +15,7 @@ check_link_mode(Survey *survey, const CorosyncConf *conf)
         FOUND(survey, FINDING_LINK_MODE, .name = mode);
         return;
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autofree char *text = cfs_status_get(survey->cfs, node->name, LINK_REPORT_KEY, nullptr);
         g_autoptr(JsonObject) report = link_report_parse(text, survey->cluster->now_s);
 
@@ -35,8 +34,7 @@ check_membership(Survey *survey)
     g_autofree const char **names = g_new0(const char *, survey->cluster->nodes->len + 1);
     guint count = 0;
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         names[count++] = node->name;
     }
     if (!cfs_quorate(survey->cfs, &why)) {
@@ -77,8 +75,7 @@ check_versions(Survey *survey)
     if (versions != nullptr && versions->version < FORMAT_VERSION) {
         check_new_options(survey, versions);
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autofree char *version =
             cfs_status_get(survey->cfs, node->name, Q_VERSION_STATUS_KEY, nullptr);
         g_autoptr(GError) error = nullptr;

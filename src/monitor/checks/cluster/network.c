@@ -124,8 +124,7 @@ check_network(Survey *survey)
 
     check_flows(survey);
     sources->sdn = sdn != NULL ? sdn_config_parse_running(sdn, NULL) : NULL;
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (node->online && sources->sdn != NULL) {
             check_zones(survey, sources, node->name);
         }

@@ -37,16 +37,14 @@ check_nodes(Survey *survey)
     bool any_kvm = false;
     guint index = 0;
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         GPtrArray *conditions =
             node->online ? cfs_conditions_read(survey->cfs, node->name) : node_conditions_new();
 
         g_ptr_array_add(all, conditions);
         any_kvm |= node->online && !node_conditions_find(conditions, NODE_NO_KVM, nullptr);
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         const GPtrArray *conditions = all->pdata[index++];
 
         if (!node->online) {
@@ -124,8 +122,7 @@ check_late_jobs(Survey *survey)
 {
     static const char *const daemons[] = { "quorate-apid", "quorate-lrmd", "quorate-schedd" };
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         for (size_t i = 0; node->online && i < G_N_ELEMENTS(daemons); i++) {
             add_late_jobs(survey, node->name, daemons[i]);
         }

@@ -12,8 +12,7 @@ check_maintenance(Survey *survey, const char *updating)
     g_autofree char *text = cfs_read(survey->cfs, "ha/manager_status", nullptr, nullptr, nullptr);
     g_autoptr(HaStatus) status = ha_status_parse(text, nullptr);
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (status != nullptr && g_hash_table_contains(status->requests, node->name)
             && strcmp(node->name, updating) != 0) {
             FOUND(survey, FINDING_MAINTENANCE, .node = node->name);
@@ -56,8 +55,7 @@ check_shutdown(Survey *survey)
 {
     bool is_unfinished = false;
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autofree char *text =
             node->online ? cfs_status_get(survey->cfs, node->name, SHUTDOWN_REPORT_KEY, NULL)
                          : NULL;

@@ -69,8 +69,7 @@ add_unchecked(Survey *survey, FindingKind kind, const char *node)
 static bool
 is_any_starting(const Survey *survey)
 {
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (node->online && planned_work_is_starting(survey->cfs, node->name)) {
             return true;
         }
@@ -83,12 +82,10 @@ check_reports(Survey *survey)
 {
     guint online = 0;
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         online += node->online;
     }
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (!node->online || check_daemons(survey, node->name)) {
             continue;
         }

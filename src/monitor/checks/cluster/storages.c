@@ -36,8 +36,7 @@ check_storage(Survey *survey, const char *id, const char *node, JsonObject *stat
 void
 check_storages(Survey *survey)
 {
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autoptr(JsonObject) states =
             node->online ? storage_states_read(survey->cfs, node->name) : nullptr;
         g_autoptr(GList) ids = states != nullptr ? json_object_get_members(states) : nullptr;

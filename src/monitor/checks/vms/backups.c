@@ -28,8 +28,7 @@ node_count(const Survey *survey, const QSection *storage)
 {
     int count = 0;
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         count += storage_section_is_on(storage, node->name);
     }
     return count;

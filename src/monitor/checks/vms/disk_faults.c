@@ -44,8 +44,7 @@ add_disk_faults(Survey *survey, const char *node, const char *status, const GPtr
 void
 check_disk_faults(Survey *survey)
 {
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autofree char *status =
             node->online ? cfs_status_get(survey->cfs, node->name, GUEST_HALTED_KEY, nullptr)
                          : nullptr;

@@ -83,8 +83,7 @@ check_locks(Survey *survey)
         survey->reported != NULL ? json_object_get_members(survey->reported) : NULL;
     Tasks tasks = { .failed = failed, .busy = busy };
 
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         if (node->online) {
             read_tasks(survey->cluster, node->name, &tasks);
         }
@@ -128,8 +127,7 @@ add_waiting(Survey *survey, const char *node)
 void
 check_operations(Survey *survey)
 {
-    MONITOR_EACH_NODE(survey->cluster, node)
-    {
+    MONITOR_EACH_NODE (survey->cluster, node) {
         g_autoptr(JsonNode) list =
             node->online ? monitor_status(survey->cluster, node->name, OPERATION_STATUS_KEY) : NULL;
         JsonArray *rows = q_json_rows(list);
