@@ -145,7 +145,7 @@ ROW(VM_NOT_RESTARTED, "shutdown/vm", WARNING, "VM {vmid} did not start after the
 #define WITNESS_REMEDY "Raise the tolerance, or use a closer witness."
 #define QUORUM_REMEDY "Bring the missing nodes back, add a node, or add a witness: pvecm qdevice setup"
 #define OF_RECOVERY .check = "recovery", .flags = PREDICTION
-#define OF_ITS_RECOVERY OF_RECOVERY | NEEDS_RUN
+#define OF_ITS_RECOVERY .check = "recovery", .flags = (PREDICTION | NEEDS_RUN)
 
 ROW(DISARMED, "disarmed", WARNING, "No VM would restart if a node fails: HA is disarmed", .command = ARM, OF_RECOVERY)
 ROW(QUORUM_AT_RISK, "quorum-at-risk", WARNING,
