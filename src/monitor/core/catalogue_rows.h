@@ -74,7 +74,6 @@ ROW(ACCEPTANCES_UNKNOWN, "acceptances-unknown", UNKNOWN, "The accepted findings 
     "and disable the VM's replication jobs."
 #define DISK_FAULT_ALERT \
     { "disk-fault", "paused/{node}/{vmid}/{cause}", "VM {vmid} no longer has that disk fault on node '{node}'", 0, "fault={cause} remedy={remedy}" }
-#define WENT_DOWN "VM {vmid} went down with {node}, unless that node is only unreachable"
 #define LOCKED "VM {vmid} on node '{node}' is locked ({name}), and no task is working on it"
 #define LOCKED_ALERT { "vm-locked", "locked/{node}/{vmid}", "VM {vmid} is no longer locked", 20 }
 
@@ -91,12 +90,9 @@ ROW(VM_NOT_RUNNING, "vm-not-running", WARNING, "VM {vmid} should run, but does n
     .implied_by = "ha-error ha-held ha-waiting", .flags = ALLOWS_UPDATE)
 ROW(VM_DOWN, "vm-down", WARNING, "VM {vmid} is not running: [{cause=crash}its QEMU has crashed on {node}|it went down with {node}]",
     "If it is to stay off, run on {target}: qm stop {vmid}", "qm start {vmid}", "{target}", .identity = "", .flags = ALLOWS_UPDATE)
-ROW(VM_DOWN_OFFLINE, "vm-down/offline", WARNING, WENT_DOWN,
-    "Bring that node back, or move the VM to this one. Do that only if you are sure that {node} is off, or the VM will run twice.",
-    "qm recover {vmid} --node-is-off {node} && mv /etc/pve/nodes/{node}/qemu-server/{vmid}.conf /etc/pve/qemu-server/ && qm start {vmid}",
-    .identity = "", .flags = ALLOWS_UPDATE)
-ROW(VM_DOWN_LOCAL, "vm-down/local", WARNING, WENT_DOWN,
-    "Its disks are on that node, so bring the node back first. If it is lost, 'qm recover {vmid} --node-is-off {node}' prints the next step.",
+/* A start elsewhere would run the VM twice if its node is only unreachable, so that is not the command. */
+ROW(VM_DOWN_OFFLINE, "vm-down/offline", WARNING, "VM {vmid} went down with {node}, unless that node is only unreachable",
+    "Bring that node back first. If it stays off, and you are sure that it is off, 'qm recover {vmid} --node-is-off {node}' prints how to start the VM elsewhere.",
     "qm start {vmid}", "{node}", .identity = "", .flags = ALLOWS_UPDATE)
 ROW(VM_SUSPENDED, "vm-suspended", FAULT, "VM {vmid} is suspended on node '{node}', which has lost its HA lease",
     "Restore the node's quorum. The VM then resumes, unless it has restarted on another node.")

@@ -95,9 +95,7 @@ judge_status(const Judge *judge, const VmEvidence *vm)
     if (vm->ha_state != nullptr) {
         ADD(FINDING_VM_NOT_RUNNING);
     } else if (vm->is_node_offline) {
-        /* The name keeps the VMs of two nodes out of one group, whose caution names one node. */
-        ADD(vm->has_local_disks ? FINDING_VM_DOWN_LOCAL : FINDING_VM_DOWN_OFFLINE, .node = vm->node,
-            .name = vm->node);
+        ADD(FINDING_VM_DOWN_OFFLINE, .node = vm->node);
     } else {
         ADD(FINDING_VM_DOWN, .node = vm->down_node, .cause = vm->down_cause, .target = vm->node);
     }

@@ -42,7 +42,7 @@ typedef struct {
     int64_t status_s; /* when its node, or for an offline one the quorum, last confirmed it */
     /* For VM_STATUS_DOWN outside HA: */
     const char *down_node, *down_cause;
-    bool is_node_offline, has_local_disks;
+    bool is_node_offline;
 
     /* If its node fails now: */
     const char *restart_node;

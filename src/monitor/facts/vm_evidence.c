@@ -48,22 +48,6 @@ confirmed_s(const Reader *reader, const char *node)
     return q_json_int(reader->confirmed, node, 0);
 }
 
-static bool
-has_local_disks(Survey *survey, const GuestFile *file)
-{
-    g_autoptr(GPtrArray) volumes =
-        file != nullptr ? backup_volumes(guest_config_main(file->config)) : nullptr;
-
-    for (guint i = 0; volumes != nullptr && i < volumes->len; i++) {
-        g_auto(GStrv) parts = g_strsplit(((BackupVolume *)volumes->pdata[i])->volume, ":", 2);
-
-        if (!backup_storage_is_shared(survey_storages(survey), parts[0])) {
-            return true;
-        }
-    }
-    return volumes == nullptr;
-}
-
 /* For a VM outside HA that does not run on an online node. @run: (nullable) */
 static void
 read_down(const Reader *reader, const CfsRun *run, VmEvidence *vm)
@@ -82,7 +66,6 @@ read_down(const Reader *reader, const CfsRun *run, VmEvidence *vm)
     vm->down_node = g_intern_string(run ? run->node : q_json_string(record, "node", vm->node));
     vm->down_cause = g_intern_string(run ? GUEST_DOWN_WITH_NODE
                                          : q_json_string(record, "cause", GUEST_DOWN_WITH_NODE));
-    vm->has_local_disks = has_local_disks(reader->survey, file);
 }
 
 /* Without quorum, a VM may run on the other side, whatever the records of this side hold. */

@@ -18,13 +18,15 @@ def crash():
     see("vm-down", vmid=vm, cause="crash").fix()
 
 
-@case("nodes", "vm-down/offline", "vm-down/local")
+@case("nodes", "vm-down/offline")
 def lost_node():
     shared, local = idle_vm("node3", start=True), idle_vm("node3", disk="local:0.004", start=True)
     current.undo.callback(whole)
     lab("power", "off", "node3")
-    see("vm-down/offline", vmid=shared).fix()
-    found = see("vm-down/local", vmid=local)
+    moved = see("vm-down/offline", vmid=shared)
+    on("node2", moved.run_named("qm recover").split("to run it here: ")[1].splitlines()[0])
+    moved.ends(without_command="the node stays off")
+    found = see("vm-down/offline", vmid=local)
     whole()
     eventually(found.fix)
 

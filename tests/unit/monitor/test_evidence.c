@@ -94,7 +94,6 @@ test_status(void)
 #define DOWN vm.ha_state = nullptr, vm.status = VM_STATUS_DOWN, vm.down_node = "node1"
     EXPECT("vm-down:crash", DOWN, vm.down_cause = "crash");
     EXPECT("vm-down/offline", DOWN, vm.is_node_offline = true);
-    EXPECT("vm-down/local", DOWN, vm.is_node_offline = vm.has_local_disks = true);
     EXPECT_BESIDE(OTHER(FINDING_NODE_DOWN, .node = "node1"), "vm-down/offline", DOWN,
                   vm.is_node_offline = true);
     EXPECT_BESIDE(OTHER(FINDING_SHUTDOWN), "", DOWN);

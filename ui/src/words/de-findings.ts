@@ -25,7 +25,6 @@ const QUORUM =
     'Starten Sie die fehlenden Knoten, oder fügen Sie einen Knoten oder einen Witness hinzu: pvecm qdevice setup';
 const JOB_STATUS = 'Prüfen Sie den Auftrag auf dem Knoten der VM: pvesr status';
 const NEEDS_STORAGE = '[{?storage}|Fügen Sie einen Speicher mit dem Inhaltstyp backup hinzu.]';
-const WENT_DOWN = 'VM {vmid} ist mit {node} ausgefallen, sofern dieser Knoten nicht nur unerreichbar ist';
 const NO_BACKUP =
     'VM {vmid} hat keine Sicherung[: Ihre letzte auf dem Speicher {name} fehlt oder ist beschädigt|' +
     ', obwohl ein Auftrag sie auswählt]';
@@ -155,12 +154,8 @@ export const deFindings: Record<string, Wording> = {
         'Wenn sie aus bleiben soll, führen Sie auf {target} aus: qm stop {vmid}',
     ],
     'vm-down/offline': [
-        WENT_DOWN,
-        'Bringen Sie den Knoten zurück, oder holen Sie die VM auf diesen. Tun Sie das nur, wenn {node} sicher ausgeschaltet ist, sonst läuft die VM doppelt.',
-    ],
-    'vm-down/local': [
-        WENT_DOWN,
-        "Ihre Datenträger liegen auf diesem Knoten, bringen Sie ihn also zuerst zurück. Ist er verloren, nennt 'qm recover {vmid} --node-is-off {node}' den nächsten Schritt.",
+        'VM {vmid} ist mit {node} ausgefallen, sofern dieser Knoten nicht nur unerreichbar ist',
+        "Bringen Sie zuerst den Knoten zurück. Bleibt er aus, und ist er sicher ausgeschaltet, nennt 'qm recover {vmid} --node-is-off {node}', wie Sie die VM anderswo starten.",
     ],
     'vm-suspended': [
         'VM {vmid} ist auf {node} angehalten: Der Knoten hat seine HA-Lease verloren',
