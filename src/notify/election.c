@@ -133,23 +133,27 @@ has_left(gpointer node, gpointer peer, gpointer list)
     return !json_object_has_member(list, node);
 }
 
-static bool
-can_write(CfsClient *cfs, const char *node)
+/* A sender needs its disk for the queue and for the mail spool, and probably its uplinks to reach
+ * the targets. Returns: 0 if @node lacks neither */
+static int
+handicap_of(CfsClient *cfs, const char *node)
 {
     g_autoptr(GPtrArray) conditions = cfs_conditions_read(cfs, node);
 
-    return node_conditions_find(conditions, NODE_CANNOT_WRITE, NULL) == NULL;
+    return node_conditions_find(conditions, NODE_CANNOT_WRITE, NULL) != NULL ? 2
+           : node_conditions_find(conditions, NODE_UPLINK, NULL) != NULL     ? 1
+                                                                             : 0;
 }
 
-/* A sender needs its disk for the queue and for the mail spool. */
 static bool
 leaves_it_to_others(CfsClient *cfs, JsonObject *list)
 {
-    g_autoptr(GList) names = can_write(cfs, NULL) ? NULL : json_object_get_members(list);
+    int handicap = handicap_of(cfs, NULL);
+    g_autoptr(GList) names = handicap == 0 ? NULL : json_object_get_members(list);
 
     for (GList *name = names; name != NULL; name = name->next) {
         if (q_json_bool(q_json_object(list, name->data), "online", false)
-            && can_write(cfs, name->data)) {
+            && handicap_of(cfs, name->data) < handicap) {
             return true;
         }
     }

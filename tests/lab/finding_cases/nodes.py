@@ -79,15 +79,15 @@ def cables():
 
 @case("nodes", "uplink")
 def lost_uplink():
-    """Not that of the node that sends the notifications, because it reaches the receiver through its bridge."""
+    """That of the node that sends the notifications, which then cannot reach the receiver."""
     count = len(notifications())
     on("node1", f"vzdump {idle_vm('node1')} --storage local")
     eventually(lambda: expect(notifications()[count:], "the backup is not notified"))
-    node = "node2" if notifications()[-1]["peer"] == "10.77.0.3" else "node3"
+    node = "node" + notifications()[-1]["peer"].split(".")[-1]
     idle_vm(node, "--net0 virtio,bridge=vmbr0", start=True)
     lab("uplink", "down", node)
     undo_lab("uplink", "up", node)
-    found = see("uplink", at="node1", node=node)
+    found = see("uplink", at="node2" if node == "node1" else "node1", node=node)
     lab("uplink", "up", node)
     found.ends()
 
