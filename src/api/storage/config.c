@@ -8,8 +8,6 @@
 #include "api/storage/storage_priv.h"
 #include "api/storage/trust.h"
 #include "cfs/client/queries.h"
-#include "guest/config/file.h"
-#include "guest/core/references.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/files/mark.h"
@@ -371,44 +369,6 @@ update_run(ApiCall *call, const void *data, GError **error)
     return change_file(call, cfs, args, TO_SET, error) ? change_answer(args, cfs, error) : NULL;
 }
 
-static bool
-names_storage(const GuestFile *file, const char *storage)
-{
-    g_autoptr(GPtrArray) references = guest_references(file->text, NULL);
-    g_autofree char *prefix = g_strconcat(storage, ":", NULL);
-
-    for (guint i = 0; i < references->len; i++) {
-        if (g_str_has_prefix(((VolumeReference *)references->pdata[i])->volume, prefix)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Guests that run go on, and nobody notices until one has to start again. */
-static void
-warn_of_guests(ApiCall *call, CfsClient *cfs, const char *storage)
-{
-    g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", NULL);
-    g_autoptr(GString) named = g_string_new(NULL);
-
-    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        const char *node = ((CfsEntry *)nodes->pdata[i])->name;
-        g_autoptr(GArray) vmids = guest_list(cfs, node, NULL);
-        for (guint n = 0; vmids != NULL && n < vmids->len; n++) {
-            uint32_t vmid = g_array_index(vmids, uint32_t, n);
-            g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
-            if (file != NULL && names_storage(file, storage)) {
-                g_string_append_printf(named, "%s%u", named->len > 0 ? ", " : "", vmid);
-            }
-        }
-    }
-    if (named->len > 0) {
-        api_warn(call, "VMs that use '%s' cannot start until it is defined again: %s", storage,
-                 named->str);
-    }
-}
-
 static const ApiParam delete_params[] = {
     PARAM_STORAGE,
     API_PARAM_FORCE_REMOVAL(ConfigArgs),
@@ -430,7 +390,6 @@ delete_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     api_give_deferred_cautions(call);
-    warn_of_guests(call, cfs, args->storage);
     return q_json_node_null();
 }
 
