@@ -36,9 +36,9 @@ for name in watchdogd lrmd crmd; do
     soon 40 "" "and forgotten when it continues" findings node1 any check=recovery
 done
 
-for node in node2 node3; do on "$node" mount -o bind,ro /mnt/shared/images /mnt/shared/images; done
+for node in node2 node3; do on "$node" mount -o remount,bind,ro /mnt/shared; done
 soon 60 "*VM 100 would not restart if node1 fails: *is on a read-only file system*" "a read-only storage is found" admission
-for node in node2 node3; do on "$node" umount /mnt/shared/images; done
+for node in node2 node3; do on "$node" mount -o remount,bind,rw /mnt/shared; done
 is_healthy "and forgotten when it is writable"
 
 on node1 sh -ec 'mkdir -p /etc/pve/firewall; printf "[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n" > /etc/pve/firewall/cluster.fw
