@@ -112,7 +112,7 @@ test_ages(void)
     EXPECT("", vm.backup.can_verify = true, vm.backup.verified_s = NOW_S - 2 * DAY_S);
 }
 
-/* The caution of the command that moves VMs names one node. */
+/* The command runs on one node, and starts no VM elsewhere. */
 static void
 test_groups(void)
 {
@@ -130,7 +130,7 @@ test_groups(void)
     g_assert_cmpint(json_array_get_length(groups), ==, 2);
     g_assert_true(
         g_str_has_prefix(q_json_string(json_array_get_object_element(groups, 0), "command", ""),
-                         "for vmid in 100 101; do qm recover $vmid --node-is-off node1 "));
+                         "for vmid in 100 101; do qm start $vmid; done"));
 }
 
 int
