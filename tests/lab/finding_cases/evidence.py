@@ -1,6 +1,7 @@
 """Findings about evidence that a VM lacks, and about VMs outside HA that are down."""
 import json
 
+from finding_catalogue import named_commands
 from finding_proof import case, current, eventually, idle_vm, lab, needs, on, replicate, see, undo, whole, write
 
 
