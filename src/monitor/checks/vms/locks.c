@@ -1,103 +1,109 @@
-#include <string.h>
 #include "monitor/checks/table.h"
 #include "guest/core/restore_lock.h"
 #include "guest/operation/operation.h"
 
 #define PREFIX "locked/"
 
-/* Reading every VM's configuration would cost too much. A lock is left only by a task that has
- * failed, so the nodes' task lists name the VMs to look at. */
 typedef struct {
-    GHashTable *failed; /* "NODE/VMID" */
-    GHashTable *busy;   /* VM IDs, and the nodes of tasks that may work on any VM */
-    bool is_cloning;    /* a clone's task has the ID of its source, and locks its target */
+    GHashTable *nodes; /* the online ones that have published their tasks */
+    GHashTable *busy;  /* VM IDs, and the nodes of backups that may work on any VM */
+    bool is_cloning;   /* a clone's task has the ID of its source, and locks its target */
 } Tasks;
 
 static void
 read_tasks(const MonitorCluster *cluster, const char *node, Tasks *tasks)
 {
     g_autoptr(JsonNode) list = monitor_status(cluster, node, "tasklist");
-    JsonArray *rows =
-        list != NULL && JSON_NODE_HOLDS_ARRAY(list) ? json_node_get_array(list) : NULL;
+    JsonArray *rows = q_json_rows(list);
 
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *element = json_array_get_element(rows, i);
-
-        if (!JSON_NODE_HOLDS_OBJECT(element)) {
-            continue;
-        }
-        JsonObject *task = json_node_get_object(element);
+    if (rows == nullptr) {
+        return;
+    }
+    g_hash_table_add(tasks->nodes, (gpointer)node);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *task = json_array_get_object_element(rows, i);
         const char *id = q_json_string(task, "id", ""), *type = q_json_string(task, "type", "");
-        const char *status = q_json_string(task, "status", NULL);
 
-        if (status == NULL) {
-            bool is_for_many = id[0] == '\0' && strcmp(type, "vzdump") == 0;
+        if (!json_object_has_member(task, "status")) {
+            bool is_for_many = id[0] == '\0' && g_str_equal(type, "vzdump");
 
-            tasks->is_cloning = tasks->is_cloning || strcmp(type, "qmclone") == 0;
+            tasks->is_cloning = tasks->is_cloning || g_str_equal(type, "qmclone");
             g_hash_table_add(tasks->busy, g_strdup(is_for_many ? node : id));
-        } else if (strcmp(status, "OK") != 0) {
-            g_hash_table_add(tasks->failed, g_strconcat(node, "/", id, NULL));
         }
     }
 }
 
+/* Reads the file again, because a task may have ended since the VM was listed. */
 static void
-check_vm(Survey *survey, const Tasks *tasks, const char *place)
+check_vm(Survey *survey, const Tasks *tasks, const char *node, uint32_t vmid)
 {
-    g_auto(GStrv) parts = g_strsplit(place, "/", 2);
-    const char *node = parts[0], *id = node != NULL ? parts[1] : NULL;
-    guint64 vmid;
+    g_autoptr(GError) error = nullptr;
+    g_autoptr(GuestFile) file = guest_file_read(survey->cfs, node, vmid, &error);
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+    g_autofree char *key = g_strconcat(PREFIX, node, "/", id, nullptr);
+    const char *lock = file ? guest_get(guest_config_main(file->config), "lock") : nullptr;
 
-    if (id == NULL || !g_ascii_string_to_unsigned(id, 10, 1, G_MAXUINT32, &vmid, NULL)) {
-        return;
-    }
-    g_autoptr(GError) error = NULL;
-    g_autoptr(GuestFile) file = guest_file_read(survey->cfs, node, (uint32_t)vmid, &error);
-    g_autofree char *key = g_strconcat(PREFIX, place, NULL);
-    const char *lock = file != NULL ? guest_get(guest_config_main(file->config), "lock") : NULL;
-
-    if (file == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+    if (file == nullptr && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         survey_unknown(survey, "%s", key);
     }
-    if (lock == NULL || strcmp(lock, "suspended") == 0) {
+    /* The node itself removes the temporary VM of a rehearsal. */
+    if (lock == nullptr || q_is_word_of("suspended " GUEST_LOCK_REHEARSAL, lock)) {
         return;
     }
-    if (!g_hash_table_contains(tasks->busy, id) && !g_hash_table_contains(tasks->busy, node)
-        && !(tasks->is_cloning && strcmp(lock, "clone") == 0)) {
+    if (g_hash_table_contains(tasks->nodes, node) && !g_hash_table_contains(tasks->busy, id)
+        && !(g_hash_table_contains(tasks->busy, node) && g_str_equal(lock, "backup"))
+        && !(tasks->is_cloning && g_str_equal(lock, "clone"))) {
         FOUND(survey,
               g_str_equal(lock, "rollback")                ? FINDING_VM_LOCKED_IN_ROLLBACK
               : g_str_equal(lock, GUEST_LOCK_LIVE_RESTORE) ? FINDING_VM_LOCKED_IN_RESTORE
                                                            : FINDING_VM_LOCKED,
-              .vmid = (uint32_t)vmid, .node = node, .name = lock);
-    } else if (survey->reported != NULL && json_object_has_member(survey->reported, key)) {
+              .vmid = vmid, .node = node, .name = lock);
+    } else if (survey->reported != nullptr && json_object_has_member(survey->reported, key)) {
         survey_unknown(survey, "%s", key); /* it is still locked */
     }
 }
 
-void
-check_locks(Survey *survey)
+/* Returns: the ID after which the next page begins; 0: none */
+static int64_t
+check_page(Survey *survey, int64_t after)
 {
-    g_autoptr(GHashTable) failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(GHashTable) busy = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(GList) reported =
-        survey->reported != NULL ? json_object_get_members(survey->reported) : NULL;
-    Tasks tasks = { .failed = failed, .busy = busy };
+    JsonObject *arguments = q_json_with_int("after", after);
+
+    json_object_set_string_member(arguments, "containing", "lock:");
+    g_autoptr(JsonObject) page =
+        cfs_client_call(survey->cfs, "guests", arguments, CFS_TIMEOUT_MS, nullptr);
+    if (page == nullptr) {
+        survey_unknown(survey, PREFIX);
+        return 0;
+    }
+    JsonArray *vms = q_json_array(page, "guests");
+    g_autoptr(GHashTable) nodes = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) busy = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
+    Tasks tasks = { .nodes = nodes, .busy = busy };
 
     MONITOR_EACH_NODE (survey->cluster, node) {
-        if (node->online) {
+        if (node->online && json_array_get_length(vms) > 0) {
             read_tasks(survey->cluster, node->name, &tasks);
         }
     }
-    /* A task list keeps only the newest tasks. */
-    for (GList *key = reported; key != NULL; key = key->next) {
-        if (g_str_has_prefix(key->data, PREFIX)) {
-            g_hash_table_add(failed, g_strdup((const char *)key->data + strlen(PREFIX)));
-        }
+    for (guint i = 0; i < json_array_get_length(vms); i++) {
+        JsonObject *vm = json_array_get_object_element(vms, i);
+
+        after = q_json_int(vm, "vmid", 0);
+        check_vm(survey, &tasks, q_json_string(vm, "node", ""), (uint32_t)after);
     }
-    g_autoptr(GList) places = g_hash_table_get_keys(failed);
-    for (GList *place = places; place != NULL; place = place->next) {
-        check_vm(survey, &tasks, place->data);
-    }
+    return q_json_bool(page, "more", false) ? after : 0;
+}
+
+/* A node's task list keeps only the newest tasks, so it may lack the one that has left a lock. */
+void
+check_locks(Survey *survey)
+{
+    int64_t after = 0;
+
+    do {
+        after = check_page(survey, after);
+    } while (after != 0);
 }
 
 /* ------------------------------------------------------------------ journals */
