@@ -65,6 +65,22 @@ add_unchecked(Survey *survey, FindingKind kind, const char *node)
               monitor_report_age_ms(survey->cluster, node, STATISTICS_KEY));
 }
 
+static bool
+has_storage(Survey *survey, const char *node)
+{
+    const StorageConfig *config = survey_storages(survey);
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *section = storage_config_find(config, ids->pdata[i], nullptr);
+
+        if (!storage_section_is_disabled(section) && storage_section_is_on(section, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A node that has just joined or booted is in no report of the links yet. */
 static bool
 is_any_starting(const Survey *survey)
@@ -94,7 +110,7 @@ check_reports(Survey *survey)
         if (g_strcmp0(checks, NODE_HOST_CHECKS_STOPPED) == 0) {
             add_unchecked(survey, FINDING_STALE_DISKS, node->name);
         }
-        if (is_unchecked(survey, "storage", node->name)) {
+        if (is_unchecked(survey, "storage", node->name) && has_storage(survey, node->name)) {
             add_unchecked(survey, FINDING_STALE_STORAGES, node->name);
         }
         if (online > 1 && is_unchecked(survey, "link", node->name) && !is_any_starting(survey)) {
