@@ -32,6 +32,7 @@ PARTS = {
     "nodes": "--power-fencing",
     "hosts": "--system-disk 256 --clocks --storage zfs",
     "members": "--no-cluster",
+    "releases": "",  # its hosts begin with the latest release
 }
 # They run in this order. The cases of a parallel scene run side by side, so they leave nodes and daemons alone.
 SCENES = {
@@ -42,6 +43,7 @@ SCENES = {
     "nodes": Scene("nodes", False),
     "hosts": Scene("hosts", False),
     "members": Scene("members", False),  # each case continues with the cluster of the one before
+    "releases": Scene("releases", False),  # likewise
 }
 NODES = ("node1", "node2", "node3")
 HERE = Path(__file__).resolve().parent
@@ -185,10 +187,10 @@ def ha_vm(node, options="", ha="", **more):
     return vm
 
 
-def replicate(vm, options=""):
-    """Returns the ID of a job from node1 to node2 that has made its replica."""
-    on("node1", f"pvesr create-local-job {vm}-0 node2 --schedule yearly {options}")
-    eventually(lambda: expect(get("node1", f"/nodes/node1/replication/{vm}-0/status").get("last_sync"), "no replica"))
+def replicate(vm, options="", node="node1"):
+    """Returns the ID of a job from that node to node2 that has made its replica."""
+    on(node, f"pvesr create-local-job {vm}-0 node2 --schedule yearly {options}")
+    eventually(lambda: expect(get(node, f"/nodes/{node}/replication/{vm}-0/status").get("last_sync"), "no replica"))
     return f"{vm}-0"
 
 

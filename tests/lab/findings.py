@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the cases of finding_cases. findings.sh starts the lab, and numbers the TAP lines.
 
-findings.py options|run WORD...      a WORD is a part, a scene, a kind, a row or a case, or "short"
+findings.py part|options|run WORD...      a WORD is a part, a scene, a kind, a row or a case, or "short"
 """
 import contextlib
 import importlib
@@ -16,21 +16,6 @@ from finding_catalogue import kind_of
 PARALLEL_MAX = 12
 # These need nothing but a plain lab, and end within seconds.
 SHORT = {"config_lost", "confinement", "unencrypted", "start_waits_for_lock"}
-
-# Rows without a working case, and why. tests/house/test-findings keeps this list complete.
-UNPROVEN = {
-    "backup-damaged/protected": "no case yet: it needs an append-only server",
-    "config-file/unchecked": "quorate-cfsd has to fail between two requests of one verdict",
-    "link-down/flapping": "it ends only after ten minutes",
-    "stale-report": "a hung quorate-cfsd is killed and restarted before its report is stale",
-    "no-evidence": "each lasting cause that is known has a finding of its own; test_evidence.c covers this row",
-    "stale-report/links": "it lasts only until the first report of a daemon that has just started",
-    "stale-report/storages": "it lasts only until the first report of a daemon that has just started",
-    "version/option": "it needs a node of an older release",
-    "version/too-old": "it needs a node of an older release",
-    "vm-paused/corrupt": "no case yet; corrupt-disk.sh sees it",
-    "vm-paused/disk-fault": "no case yet; renumbered-lun.sh sees it, and ends it",
-}
 
 
 def load_cases():
@@ -79,12 +64,13 @@ def main(verb, *words):
     parts = {proof.SCENES[case.scene].part for case in cases}
     if unknown or len(parts) != 1:
         sys.exit(f"no case has {' '.join(unknown)}" if unknown else f"select one part of: {' '.join(parts or proof.PARTS)}")
-    if verb == "options":
-        print("" if words == ("short",) else proof.PARTS[parts.pop()])
+    if verb != "run":
+        part = parts.pop()
+        print(part if verb == "part" else "" if words == ("short",) else proof.PARTS[part])
         return
     for name, scene in proof.SCENES.items():
         chosen = [case for case in cases if case.scene == name]
-        if chosen and name not in ("new", "members") and not proof.receiver.is_set():
+        if chosen and name not in ("new", "members", "releases") and not proof.receiver.is_set():
             send_to_receiver()
         with ThreadPoolExecutor(PARALLEL_MAX if scene.is_parallel else 1) as pool:
             list(pool.map(run_case, chosen))

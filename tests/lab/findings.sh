@@ -1,9 +1,9 @@
 #!/bin/bash
 # For each row of the catalogue of findings: cause the fault, see the finding, run what it prints, and see it end.
 #
-#   findings.sh BUILD short                          a few quick cases
-#   findings.sh BUILD vms|ha|nodes|hosts|members     a part, which has a lab of its own
-#   findings.sh BUILD KIND...                        the cases of these kinds, which have to be in one part
+#   findings.sh BUILD short                                   a few quick cases
+#   findings.sh BUILD vms|ha|nodes|hosts|members|releases     a part, which has a lab of its own
+#   findings.sh BUILD KIND...                                 the cases of these kinds, which have to be in one part
 # The cases are in finding_cases, and their vocabulary is in finding_proof.py.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -12,6 +12,11 @@
 cases() { python3 -B "$(dirname "$0")/findings.py" "$@"; }
 
 options=$(cases options "${@:2}") || exit 2
+if [ "$(cases part "${@:2}")" = releases ]; then
+    lab_needs lab
+    release=$("$(dirname "$0")/../compat/build-release") || exit 2
+    OLD_BUILD=$release/build lab_use_two_releases
+fi
 # shellcheck disable=SC2086 # its words
 lab_up 3 $options
 receiver_start

@@ -94,8 +94,8 @@ foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     depends: journal_fault, suite: 'lab-more', timeout: 900)
 endforeach
-foreach part : ['vms', 'ha', 'nodes', 'hosts', 'members']
-  test('findings-' + part, find_program('findings.sh'), args: [meson.project_build_root(), part], suite: 'lab-more', timeout: 1200)
+foreach part : ['vms', 'ha', 'nodes', 'hosts', 'members', 'releases']
+  test('findings-' + part, find_program('findings.sh'), args: [meson.project_build_root(), part], suite: 'lab-more', timeout: 1800)
 endforeach
 test('faulty-lines-failover', find_program('faulty-lines.sh'), args: [meson.project_build_root(), 'failover'],
   suite: 'lab-more', timeout: 900)

@@ -1,6 +1,10 @@
-"""Rows that are only a notification."""
+"""Cases that wait for minutes. This file is the first by name, so they begin first."""
+import time
+
 from finding_catalogue import named_commands
-from finding_proof import ROWS, WAIT_S, case, current, eventually, expect, ha_vm, notifications, on, see
+from finding_proof import ROWS, WAIT_S, case, current, eventually, expect, ha_vm, lab, notifications, on, see, undo_lab, until
+
+STABLE_S = 600  # a link counts as flapping until it has been stable for so long
 
 
 @case("vms", "redundancy")
@@ -17,3 +21,16 @@ def no_redundancy():
     see("vm-stays-down/protect", vmid=vm).run()
     eventually(lambda: notified("end"))
     current.proven["redundancy"] = "it is notified, and so is its end"
+
+
+@case("vms", "link-down/flapping")
+def loose_cable():
+    undo_lab("link", "up", "node3", 1)
+    for verb, connected in [("up", 1), *[("down", 0), ("up", 1)] * 4]:  # the first loss may precede the first sample
+        lab("link", verb, "node3", 1)
+        until("node3", f"test $(corosync-cmapctl -m stats | grep -c 'node[12].link1.connected (u8) = {connected}') = 2")
+    repaired = time.monotonic()
+    found = see("link-down/flapping", node="node3", subject="1")
+    found.run_named("pvesh get")
+    time.sleep(max(repaired + STABLE_S - time.monotonic(), 0))
+    found.ends()

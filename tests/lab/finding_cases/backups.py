@@ -15,9 +15,9 @@ def backup_job(vms, options):
     return job
 
 
-def restic_storage(name):
+def restic_storage(name, options=""):
     needs("restic")
-    on("node1", f"pvesm add restic {name} --repository /mnt/shared/{name} --password secret-enough")
+    on("node1", f"pvesm add restic {name} --repository /mnt/shared/{name} --password secret-enough {options}")
     undo("node1", f"pvesm remove {name}")
 
 
@@ -44,6 +44,8 @@ def failing_config_backup():
 
 @case("vms", "backup-overdue", "no-backup/overdue")
 def missed_run():
+    """The advice names the first shared storage by name, which must not be one that another case removes."""
+    dir_storage("advised", "/mnt/shared/advised", "--shared 1 --content backup")
     old, new = idle_vm("node1"), idle_vm("node1")
     on("node1", f"vzdump {old} --storage local")
     once = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + 15))
@@ -71,17 +73,34 @@ def weak_backups():
     see("backup-storage-disabled", vmid=vm).fix()
 
 
+def vm_with_damaged_backup(storage):
+    vm = idle_vm("node1", disk="shared:0.004,format=raw")
+    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=2 conv=notrunc
+        vzdump {vm} --storage {storage}
+        pack=$(ls -S /mnt/shared/{storage}/*-vm-{vm}-*/data/*/* | head -n 1)
+        echo damage | dd of=$pack bs=1 seek=4096 conv=notrunc
+        ! pvesm verify {storage} --full 1""")
+    return vm
+
+
+@case("vms", "backup-damaged/protected")
+def damaged_on_server():
+    restic_storage("server", "--append-only 1")
+    vm = vm_with_damaged_backup("server")
+    found = see("backup-damaged/protected", vmid=vm)
+    on("node1", f"""export RESTIC_PASSWORD=secret-enough RESTIC_REPOSITORY=/mnt/shared/server/{found['name']}
+        damaged=$(ls $RESTIC_REPOSITORY/snapshots)
+        vzdump {vm} --storage server
+        restic --no-cache forget --prune $damaged""")
+    found.run_named("pvesm verify")
+    found.ends()
+
+
 @case("vms", "backup-password", "backup-damaged", "backup-unverified")
 def damaged_repository():
     restic_storage("vault")
     see("backup-password", storage="vault").fix()
-    vm = idle_vm("node1", disk="shared:0.004,format=raw")
-    on("node1", f"""dd if=/dev/urandom of=/mnt/shared/images/{vm}/vm-{vm}-disk-0.raw bs=1M count=2 conv=notrunc
-        vzdump {vm} --storage vault
-        pack=$(ls -S /mnt/shared/vault/*-vm-{vm}-*/data/*/* | head -n 1)
-        echo damage | dd of=$pack bs=1 seek=4096 conv=notrunc
-        ! pvesm verify vault --full 1""")
-    see("backup-damaged", vmid=vm).fix()
+    see("backup-damaged", vmid=vm_with_damaged_backup("vault")).fix()
     path = "/etc/pve/priv/restic/vault.json"
     write("node1", path, json.dumps(json.loads(on("node1", f"cat {path}")) | {"verified": int(time.time()) - 4 * 86400}))
     see("backup-unverified", storage="vault").fix()

@@ -1,6 +1,6 @@
 """Findings that concern all of HA, and failures of daemons."""
-from finding_proof import (NODES, RECEIVER, case, current, eventually, get, ha_vm, idle_vm, lab, on, replicate, see, undo,
-                           undo_lab, whole, write)
+from finding_proof import (NODES, RECEIVER, VERDICT, View, case, current, eventually, get, ha_vm, idle_vm, lab, on,
+                           replicate, see, undo, undo_lab, whole, write)
 
 
 def stopped(node, daemon):
@@ -75,6 +75,43 @@ def stopped_schedulers():
     for node in ("node1", "node2"):
         on(node, "systemctl start quorate-schedd")
     restarted(disks, checks, pending)
+
+
+@case("alone", "stale-report")
+def hung_cfsd():
+    """One that was started by hand, because the supervisor would kill it."""
+    current.undo.callback(whole)
+    stopped("node3", "quorate-cfsd")
+    pid = on("node3", "setsid quorate-cfsd -f < /dev/null > /var/log/quorate/by-hand.log 2>&1 & echo $!").strip()
+    undo("node3", f"kill -KILL {pid}")
+    whole()
+    on("node3", f"kill -STOP {pid}")
+    found = see("stale-report", node="node3", daemon="quorate-cfsd")
+    on("node3", f"kill -KILL {pid}")
+    restarted(found)
+
+
+@case("alone", "config-file/unchecked", "no-evidence")
+def interrupted_verdict():
+    """quorate-cfsd stops while the verdict waits 3 s for a hung CRM, which comes before the files and the evidence."""
+    vm = idle_vm("node1")
+    current.undo.callback(whole)
+    hang("node2", "crmd")
+    interrupted = f"""interrupted() {{
+            until test -e /etc/pve/.members; do sleep 0.5; done; sleep 3
+            (sleep 1.5; systemctl stop quorate-cfsd > /dev/null) &
+            {VERDICT} "$@" || true
+            wait; systemctl start quorate-cfsd > /dev/null
+        }}; interrupted"""
+    files = see("config-file/unchecked", view=interrupted)
+    evidence = see("no-evidence", view=interrupted, vmid=vm, cause="status")
+    lab("daemon", "start", "node2", "crmd")
+    whole()
+    files.run_named("systemctl status")
+    evidence.run_named("pvecm verdict", check=False)
+    for found in (files, evidence):
+        found.view = View.of("node2", VERDICT)
+        found.ends()
 
 
 @case("alone", "disarmed", "vm-stays-down/disarmed", "ha-held/command")

@@ -6,8 +6,8 @@ import time
 from pathlib import Path
 
 from finding_catalogue import named_commands
-from finding_proof import (IDLE, NODES, case, current, eventually, expect, ha_vm, idle_vm, lab, notifications, on, see, undo,
-                           undo_lab, until, whole)
+from finding_proof import (IDLE, NODES, case, current, eventually, expect, get, ha_vm, idle_vm, lab, notifications, on, see,
+                           undo, undo_lab, until, whole)
 
 CONF = "/etc/pve/corosync.conf"
 LOCAL_CONF = "/etc/corosync/corosync.conf"
@@ -132,13 +132,20 @@ def cluster_shutdown():
     found.fix()
 
 
-@case("hosts", "clock")
+@case("hosts", "clock", "stale-report/storages", "stale-report/links")
 def wrong_clock():
-    lab("clock", "node3", 7200)
+    lab("clock", "node3", -7200)
     undo_lab("clock", "node3", 0)
-    found = see("clock", node="node3")
+    findings = [see(row, node="node3") for row in ("clock", "stale-report/storages", "stale-report/links")]
     lab("clock", "node3", 0)
-    found.ends()
+    for found in findings:
+        found.ends()
+    # A node without storages has none to report.
+    for storage in get("node3", "/nodes/node3/storage"):
+        on("node3", f"pvesm set {storage['storage']} --disable 1")
+        undo("node3", f"pvesm set {storage['storage']} --disable 0")
+    time.sleep(3)
+    findings[1].ends()
 
 
 @case("hosts", "zfs-degraded")

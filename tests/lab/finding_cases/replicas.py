@@ -1,4 +1,4 @@
-"""Findings about replication jobs from node1 to node2."""
+"""Findings about replication jobs to node2."""
 from finding_proof import (WAIT_S, case, dir_storage, edit, eventually, expect, ha_vm, idle_vm, on, replicate, see, until,
                            write)
 
@@ -26,13 +26,14 @@ def schedule():
 
 @case("vms", "replica-late")
 def slow_run():
-    vm = idle_vm("node1", disk="local:0.25,format=raw")
-    job = replicate(vm)
-    on("node1", f"qemu-io -f raw -c 'write -q -P 1 0 200M' {image_of(vm)}")
-    on("node1", f"pvesr update {job} --rate 1 --schedule '*:*:0/10'")
+    """A node reads one whole disk at a time, so this run would keep the first runs of node1 waiting."""
+    vm = idle_vm("node3", disk="local:0.25,format=raw")
+    job = replicate(vm, node="node3")
+    on("node3", f"qemu-io -f raw -c 'write -q -P 1 0 200M' {image_of(vm)}")
+    on("node3", f"pvesr update {job} --rate 1 --schedule '*:*:0/10'")
     found = see("replica-late", vmid=vm)
-    found.run_named("pvesr status", "node1")
-    on("node1", f"pvesr update {job} --delete rate")
+    found.run_named("pvesr status", "node3")
+    on("node3", f"pvesr update {job} --delete rate")
     eventually(found.ends, 3 * WAIT_S)
 
 

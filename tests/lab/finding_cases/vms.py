@@ -2,8 +2,8 @@
 import re
 
 from finding_catalogue import named_commands
-from finding_proof import (HERE, IDLE, case, config_of, dir_storage, edit, expect, get, ha_vm, idle_vm, new_vmid, on, see,
-                           undo, until)
+from finding_proof import (HERE, IDLE, case, config_of, dir_storage, edit, expect, get, ha_vm, idle_vm, needs, new_vmid, on,
+                           see, undo, until)
 
 IMAGES = "/var/lib/vz/images"
 
@@ -50,23 +50,17 @@ def start_waits_for_lock():
     see("ha-waiting", vmid=vm, cause="lock").fix()
 
 
-def leave_lock(vm, lock):
-    """As a task that has failed leaves it."""
-    on("node1", f"qm set {vm} --args -no-such-option; ! qm start {vm}; qm set {vm} {IDLE}; qm set {vm} --lock {lock}")
-
-
 @case("vms", "vm-locked")
 def locked():
-    vm = idle_vm("node1")
-    leave_lock(vm, "backup")
+    """The node's task list, which keeps only the newest tasks, has no failed one of this VM."""
+    vm = idle_vm("node1", "--lock backup")
     see("vm-locked", vmid=vm).fix()
 
 
 @case("vms", "vm-locked/rollback")
 def locked_in_rollback():
     vm = idle_vm("node1", disk="local:0.004,format=qcow2")
-    on("node1", f"qm snapshot {vm} first")
-    leave_lock(vm, "rollback")
+    on("node1", f"qm snapshot {vm} first; qm set {vm} --lock rollback")
     see("vm-locked/rollback", vmid=vm).fix(SNAPSHOT="first")
 
 
@@ -93,6 +87,12 @@ def panic():
     found.ends()
 
 
+def writing_guest(file):
+    """A script that creates a boot sector, which keeps writing to its disk."""
+    return (f"as --32 -o {file}.o {HERE}/../host/bed/counter.s; "
+            f"ld -m elf_i386 -e 0x7c00 -Ttext 0x7c00 --oformat binary -o {file} {file}.o")
+
+
 @case("vms", "vm-paused/io-error", "storage-space")
 def full_storage():
     path = "/var/lib/vz/small"
@@ -100,9 +100,7 @@ def full_storage():
     undo("node1", f"umount -l {path}")
     dir_storage("small", path, "--content images --nodes node1")
     vm = new_vmid()
-    # This boot sector keeps writing to its disk.
-    on("node1", f"""cd {path}; as --32 -o counter.o {HERE}/../host/bed/counter.s
-        ld -m elf_i386 -e 0x7c00 -Ttext 0x7c00 --oformat binary -o disk counter.o; truncate -s 1M disk
+    on("node1", f"""cd {path}; {writing_guest("disk")}; truncate -s 1M disk
         qm create {vm} --memory 16 --vga none --virtio0 {path}/disk,format=raw,iops_wr=5
         ! cat /dev/zero > filler; qm start {vm}""")
     paused, space = see("vm-paused/io-error", vmid=vm), see("storage-space", subject="small")
@@ -111,18 +109,53 @@ def full_storage():
     space.ends()
 
 
-@case("vms", "disk-corrupt")
-def corrupt_image():
-    vm = idle_vm("node1", disk="local:0.01,format=qcow2,werror=report")
+def corrupt_and_repair(row, disk_options):
+    vm = idle_vm("node1", disk=f"local:0.01,format=qcow2,iops_wr=5{disk_options}")
     image = f"{IMAGES}/{vm}/vm-{vm}-disk-0.qcow2"
     # Entry 150 of the first L2 table then points at the image's own metadata.
-    on("node1", f"""qemu-io -c 'write -q 0 64k' {image}
+    on("node1", f"""{writing_guest(f"/run/boot{vm}")}; qemu-io -c 'write -q -s /run/boot{vm} 0 512' {image}
         pointer() {{ echo $((16#$(od -An -tx1 -j $(($1 + 1)) -N 7 {image} | tr -d ' '))); }}
         printf '\\x80\\0\\0\\0\\0\\1\\0\\0' | dd of={image} bs=1 seek=$(($(pointer $(pointer 40)) + 150 * 8)) conv=notrunc
-        qm start {vm}; qm monitor {vm} 'qemu-io -d virtio0/virtio-backend "write -q -f 9600k 64k"' || true""")
-    found = see("disk-corrupt", vmid=vm, drive="virtio0")
+        qm start {vm}""")
+    until("node1", f"qemu-io -U -r -c 'read -q -P 1 4k 1' {image}")  # the guest has counted its boot
+    on("node1", f"""qm monitor {vm} 'qemu-io -d virtio0/virtio-backend "write -q -f 9600k 64k"' || true""")
+    found = see(row, vmid=vm, drive="virtio0")
     repair = next(command for command in named_commands(found["remedy"]) if command.startswith("qemu-img"))
     on("node1", f"qm stop {vm}; {repair} {image}; qm start {vm}")
+    found.ends()
+
+
+@case("vms", "disk-corrupt")
+def corrupt_image():
+    corrupt_and_repair("disk-corrupt", ",werror=report")
+
+
+@case("vms", "vm-paused/corrupt")
+def paused_by_corrupt_image():
+    corrupt_and_repair("vm-paused/corrupt", "")
+
+
+@case("vms", "vm-paused/disk-fault")
+def renumbered_lun():
+    needs("tgtd")
+    target, tgt = "iqn.2026-01.test.quorate:san", "tgtadm --lld iscsi"
+
+    def give_lun_to(disk):
+        until("node1", f"! {tgt} -m target -o show | grep 'LUN: 1' || {tgt} -m logicalunit -o delete -t 1 -l 1")
+        on("node1", f"""truncate -s 1M /run/{disk}; {tgt} -m logicalunit -o new -t 1 -l 1 -b /run/{disk}
+            {tgt} -m logicalunit -o update -t 1 -l 1 -P scsi_id={disk}""")
+
+    on("node1", "setsid tgtd -f --iscsi portal=10.77.0.1:3260 > /dev/null 2>&1 &")
+    undo("node1", f"{tgt} -m target -o delete --force -t 1; {tgt} -m system -o delete")
+    until("node1", f"{tgt} -m target -o new -t 1 -T {target}")
+    give_lun_to("mine")
+    on("node1", f"""{tgt} -m target -o bind -t 1 -I ALL
+        pvesm add iscsidirect direct --portal 10.77.0.1 --target {target} --nodes node1""")
+    undo("node1", "pvesm remove direct")
+    vm = idle_vm("node1", "--virtio1 direct:lun1", start=True)
+    give_lun_to("other")
+    found = see("vm-paused/disk-fault", vmid=vm)
+    give_lun_to("mine")
     found.ends()
 
 
