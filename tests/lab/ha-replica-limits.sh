@@ -19,7 +19,7 @@ replicated 100 0 --virtio0 local:0.004
 replicated 101 auto --virtio0 small:0.004 --ide2 small:cloudinit
 guest_create_idle node1 102 --start 1 > /dev/null
 within 60 ha_has_started node1 100 101
-soon 30 "*vm:101 *node1 -> node2*vm:100 does not run*max-loss*" "a schedule that ends does not override max-loss" what_if
+soon 30 "*vm:101 *node1 -> node2*VM 100 would not restart*max-loss*" "a schedule that ends does not override max-loss" what_if
 
 damage /var/lib/vz/small/images/101/vm-101-disk-0.raw
 is "$(on node1 pvesr verify 101-0 2>&1)" "*differs from its source*" "a verification finds a damaged replica"
