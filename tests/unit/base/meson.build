@@ -4,5 +4,6 @@ foreach name : ['data_history', 'error', 'format_version', 'hash', 'image_addres
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 test('base-stored_samples', executable('test-base-stored_samples', 'test_stored_samples.c', kwargs: test_build,
-    dependencies: [backup_core_dep, ha_core_dep, replication_core_dep]),
+    dependencies: [backup_core_dep, ha_core_dep, notify_core_dep, replication_core_dep, rotation_core_dep,
+      shutdown_core_dep, update_core_dep]),
   suite: 'unit', env: test_env, protocol: 'tap')

@@ -1,9 +1,14 @@
 /* Literal records in the form of release 0.5.0. Each is read whole, and written back with the same
  * members, types and omissions, so that a node of that release can read it. */
 #include "backup/core/job_state.h"
+#include "base/disk_history.h"
 #include "ha/core/crm/crm_memory.h"
 #include "ha/core/lrm/suspended.h"
 #include "ha/core/model/snapshot.h"
+#include "notify/core/ledger.h"
+#include "ops/keys/core/state.h"
+#include "ops/shutdown/core/state.h"
+#include "ops/update/core/state.h"
 #include "replication/core/job.h"
 #include "replication/core/replica.h"
 #include "replication/core/sync.h"
@@ -278,6 +283,159 @@ test_crm_memory(void)
         "'seen_ms':3,'again_ms':4,'begun':1,'ending':1,'lied_ms':5,'lied':1}}}");
 }
 
+static char *
+rewrite_shutdown_report(const char *text)
+{
+    g_autoptr(ShutdownReport) report = shutdown_report_parse(text);
+
+    return shutdown_report_format(report);
+}
+
+static char *
+rewrite_shutdown_list(const char *text)
+{
+    g_autoptr(JsonObject) list = q_json_parse_object(text, -1, nullptr);
+    g_autoptr(ShutdownReport) report = shutdown_report_from_list(list);
+
+    return shutdown_report_format(report);
+}
+
+static char *
+rewrite_shutdown_record(const char *text)
+{
+    g_autoptr(ShutdownRecord) record = shutdown_record_parse(text);
+
+    return shutdown_record_format(record);
+}
+
+#define SHUTDOWN_REQUEST                                                                           \
+    "'request':{'id':'i','user':'u','starttime':1,'timeout':2,'deadline':3,'wait':0,'new':1}"
+#define SHUTDOWN_VM                                                                                \
+    "'vmid':100,'name':'n','node':'a','order':1,'up':2,'down':3,'depends':[101],'probe':0,"        \
+    "'rank':4,'new':1"
+
+static void
+test_shutdown(void)
+{
+    static const char report[] =
+        "{'boot':'b','phase':'stopping','lines':1,'log':[{'n':1,'time':2,'text':'t','new':1}],"
+        "'vms':[{'state':'stopping','limit-ms':1,'turn-ms':2,'up-ms':3,'retry-ms':4,'tries':5,"
+        "'task':'t','late':1," SHUTDOWN_VM "}],'new':1," SHUTDOWN_REQUEST "}";
+
+    assert_kept(rewrite_shutdown_report, report);
+    assert_rewritten(rewrite_shutdown_report, "{'log':1,'vms':[1]}", "{'log':[],'vms':[]}");
+    assert_rewritten(rewrite_shutdown_list, report,
+                     "{'list-id':'b','log':[],'vms':[{" SHUTDOWN_VM "}]}");
+    assert_kept(rewrite_shutdown_record,
+                "{'state':'stopping','ha':'armed','nodes':{'a':{'boot':'b','plain':0,'new':1}},"
+                "'vms':[{" SHUTDOWN_VM "}]," SHUTDOWN_REQUEST "}");
+    g_assert_null(shutdown_report_parse("{"));
+    g_assert_null(shutdown_request_parse("[]"));
+}
+
+static char *
+rewrite_update(const char *text)
+{
+    g_autoptr(UpdateState) state = update_state_parse(text);
+
+    return state != nullptr ? update_state_format(state) : g_strdup("{\"damaged\":1}");
+}
+
+static void
+test_update(void)
+{
+    assert_kept(rewrite_update,
+                "{'id':'i','user':'u','starttime':1,'allow-shutdown':0,'timeout':2,"
+                "'health-timeout':3,'state':'running','step':'new','boot':'b','nodes':[{'node':'a',"
+                "'faults':{},'baseline':{'x':1},'restarted':[100],'new':1},{'node':'b'}],"
+                "'log':[{'n':1,'time':2,'node':'a','text':'t','new':1}]}");
+    assert_kept(rewrite_update, "{'nodes':[],'log':[]}");
+    assert_rewritten(rewrite_update, "{'nodes':[1],'log':[]}", "{'damaged':1}");
+    assert_rewritten(rewrite_update, "{'nodes':[]}", "{'damaged':1}");
+
+    g_autofree char *none = rewrite_update("");
+    g_assert_cmpstr(none, ==, "{}");
+}
+
+static char *
+rewrite_rotation(const char *text)
+{
+    g_autoptr(RotationState) state = rotation_state_parse(text);
+
+    return rotation_state_format(state);
+}
+
+static void
+test_rotation(void)
+{
+    assert_kept(rewrite_rotation, "{'phase':'trust','serial':1,'node':'a','run':'r',"
+                                  "'config-version':2,'key-id':'k','missed':'b,c','new':1}");
+    g_assert_null(rotation_state_parse("{"));
+}
+
+static char *
+rewrite_disk_history(const char *text)
+{
+    g_autoptr(DiskHistory) history = disk_history_parse(text, nullptr);
+
+    return disk_history_text(history);
+}
+
+static void
+test_disk_history(void)
+{
+    assert_kept(rewrite_disk_history,
+                "{'serial':3,'horizon':1,'events':["
+                "{'kind':'destroyed','serial':2,'subject':'','node':'a'},"
+                "{'kind':'snapshot-deleted','serial':3,'subject':'s','node':'b'}]}");
+    assert_rewritten(rewrite_disk_history, "{'events':[1,{},{'kind':'new'},{'kind':'created'}]}",
+                     "{'serial':0,'horizon':0,"
+                     "'events':[{'kind':'created','serial':0,'subject':'','node':''}]}");
+    g_assert_null(disk_history_parse("{", nullptr));
+}
+
+static char *
+rewrite_event(const char *text)
+{
+    g_autoptr(JsonObject) object = q_json_parse_object(text, -1, nullptr);
+    NotifyEvent *event = notify_event_from_json(object, nullptr);
+    g_autoptr(NotifyEvent) copy = notify_event_copy(event);
+
+    notify_event_free(event);
+    g_autoptr(JsonObject) written = notify_event_to_json(copy);
+    return q_json_object_text(written, Q_JSON_COMPACT);
+}
+
+static char *
+rewrite_ledger(const char *text)
+{
+    g_autoptr(NotifyLedger) ledger = notify_ledger_parse(text);
+
+    return notify_ledger_text(ledger);
+}
+
+#define EVENT "'id':'1.a','time-ms':1,'severity':'error','title':'t','fields':{'type':'x'}"
+
+static void
+test_notifications(void)
+{
+    assert_kept(rewrite_event, "{" EVENT ",'message':'m','sent':{'a':2},'mailto':['root']}");
+    assert_rewritten(rewrite_event, "{'id':'a','severity':'info','title':'','mailto':[1]}",
+                     "{'id':'a','time-ms':0,'severity':'info','title':'','message':'',"
+                     "'fields':{},'mailto':[]}");
+    assert_kept(rewrite_ledger,
+                "{'dropped':1,'fenced':{'a':2},'targets':{'t':{'last-success':3}},'events':[{" EVENT
+                ",'file':'f','queued-ms':4,'size':0,'targets':[{'name':'t','state':'pending',"
+                "'attempts':1,'time':5,'error':'e','due-ms':6,'message-id':'m'},"
+                "{'name':'u','state':'sent','attempts':0}]}]}");
+    assert_rewritten(rewrite_ledger,
+                     "{'events':[1,{},{" EVENT ",'file':'f','size':1,'targets':[1,{'due-ms':1},"
+                     "{'state':'new','attempts':-1,'message-id':null}]}]}",
+                     "{'dropped':0,'fenced':{},'targets':{},'events':[{" EVENT ",'targets':["
+                     "{'name':'','state':'failed','attempts':0},"
+                     "{'name':'','state':'failed','attempts':0}]}]}");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -290,5 +448,10 @@ main(int argc, char **argv)
     g_test_add_func("/records/suspension-note", test_suspension_note);
     g_test_add_func("/records/snapshot", test_snapshot);
     g_test_add_func("/records/crm-memory", test_crm_memory);
+    g_test_add_func("/records/shutdown", test_shutdown);
+    g_test_add_func("/records/update", test_update);
+    g_test_add_func("/records/rotation", test_rotation);
+    g_test_add_func("/records/disk-history", test_disk_history);
+    g_test_add_func("/records/notifications", test_notifications);
     return g_test_run();
 }
