@@ -3,6 +3,7 @@ cluster_tests = {
   'connect': cluster_corosync_dep,
   'corosync_conf': cluster_conf_dep,
   'join_client': cluster_dep,
+  'join_state': cluster_dep,
   'join_token': cluster_dep,
   'link_flaps': cluster_heartbeat_dep,
   'link_health': cluster_core_dep,

@@ -2,7 +2,7 @@ foreach name : ['balloon', 'block_address', 'cloudinit', 'compat', 'config', 'co
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: [guest_core_dep, storage_core_dep]),
     suite: 'unit', env: test_env, protocol: 'tap', timeout: 300)
 endforeach
-foreach name : ['disks', 'faults', 'migrate_check', 'operation', 'pci', 'port_check', 'tracking']
+foreach name : ['disks', 'faults', 'live_restore', 'migrate_check', 'operation', 'pci', 'port_check', 'tracking']
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
