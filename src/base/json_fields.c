@@ -6,13 +6,13 @@
 static int
 read_word(const QJsonField *field, JsonObject *object)
 {
-    const char *word = q_json_string(object, field->name, field->words[0]);
+    const char *word = q_json_string(object, field->name, field->words[field->absent]);
     int index = 0;
 
-    while (field->words[index] != NULL && strcmp(field->words[index], word) != 0) {
+    while (field->words[index] != NULL && g_strcmp0(field->words[index], word) != 0) {
         index++;
     }
-    return field->is_closed && field->words[index] == NULL ? 0 : index;
+    return field->is_closed && field->words[index] == NULL ? (int)field->absent : index;
 }
 
 static QTristate
@@ -70,6 +70,28 @@ read_strv(JsonArray *array)
     return strings;
 }
 
+static void *
+read_record(const QJsonField *field, JsonObject *object)
+{
+    void *record =
+        field->is_shared ? g_rc_box_alloc0(field->record_size) : g_malloc0(field->record_size);
+
+    q_json_fields_read(field->fields, object, record);
+    return record;
+}
+
+static GPtrArray *
+read_records(const QJsonField *field, JsonObject *object)
+{
+    GPtrArray *records = q_json_objects(object, field->name);
+
+    for (guint i = 0; i < records->len; i++) {
+        records->pdata[i] = read_record(field, records->pdata[i]);
+    }
+    g_ptr_array_set_free_func(records, field->free);
+    return records;
+}
+
 /* Room for a field of any type. */
 typedef union {
     void *pointer;
@@ -80,6 +102,8 @@ static void
 read_value(const QJsonField *field, JsonObject *object, void *value)
 {
     JsonNode *member = json_object_get_member(object, field->name);
+    JsonObject *nested =
+        member != NULL && JSON_NODE_HOLDS_OBJECT(member) ? json_node_get_object(member) : NULL;
 
     switch (field->type) {
     case Q_FIELD_STRING:
@@ -121,8 +145,16 @@ read_value(const QJsonField *field, JsonObject *object, void *value)
         *(GPtrArray **)value = q_json_strings_of(q_json_array(object, field->name));
         break;
     case Q_FIELD_OBJECT:
-        *(JsonObject **)value =
-            member != NULL && JSON_NODE_HOLDS_OBJECT(member) ? json_node_dup_object(member) : NULL;
+        *(JsonObject **)value = nested != NULL ? json_object_ref(nested) : NULL;
+        break;
+    case Q_FIELD_TABLE:
+        *(JsonObject **)value = nested != NULL ? q_json_object_copy(nested) : json_object_new();
+        break;
+    case Q_FIELD_RECORD:
+        *(void **)value = nested != NULL ? read_record(field, nested) : NULL;
+        break;
+    case Q_FIELD_RECORDS:
+        *(GPtrArray **)value = read_records(field, object);
         break;
     }
 }
@@ -136,10 +168,12 @@ clear_value(const QJsonField *field, void *value)
         g_clear_pointer((GArray **)value, g_array_unref);
     } else if (field->type == Q_FIELD_STRV) {
         g_clear_pointer((char ***)value, g_strfreev);
-    } else if (field->type == Q_FIELD_STRINGS) {
+    } else if (field->type == Q_FIELD_STRINGS || field->type == Q_FIELD_RECORDS) {
         g_clear_pointer((GPtrArray **)value, g_ptr_array_unref);
-    } else if (field->type == Q_FIELD_OBJECT) {
+    } else if (field->type == Q_FIELD_OBJECT || field->type == Q_FIELD_TABLE) {
         g_clear_pointer((JsonObject **)value, json_object_unref);
+    } else if (field->type == Q_FIELD_RECORD) {
+        g_clear_pointer((void **)value, field->free);
     }
 }
 
@@ -159,7 +193,10 @@ copy_pointer(const QJsonField *field, void *pointer)
         return q_strings_copy(pointer);
     case Q_FIELD_OBJECT:
         return json_object_ref(pointer);
+    case Q_FIELD_TABLE:
+        return q_json_object_copy(pointer);
     default:
+        g_assert(field->fields == NULL);
         return pointer;
     }
 }
@@ -240,6 +277,16 @@ value_node(const QJsonField *field, const void *value)
         return *(JsonObject *const *)value != NULL
                    ? q_json_node_object(json_object_ref(*(JsonObject *const *)value))
                    : NULL;
+    case Q_FIELD_TABLE:
+        return field->is_required || json_object_get_size(*(JsonObject *const *)value) > 0
+                   ? q_json_node_object(json_object_ref(*(JsonObject *const *)value))
+                   : NULL;
+    case Q_FIELD_RECORD:
+        return *(void *const *)value != NULL
+                   ? q_json_node_object(q_json_fields_write(field->fields, *(void *const *)value))
+                   : NULL;
+    case Q_FIELD_RECORDS:
+        return q_json_node_array(q_json_fields_rows(field->fields, *(GPtrArray *const *)value));
     }
     g_assert_not_reached();
 }
@@ -249,8 +296,8 @@ is_unchanged(const QJsonField *field, JsonObject *stored, const void *value, Jso
 {
     Value old;
 
-    if (field->type == Q_FIELD_ENUM) {
-        return read_word(field, stored) == *(const int *)value;
+    if (field->type == Q_FIELD_ENUM || field->type == Q_FIELD_RECORDS) {
+        return field->type == Q_FIELD_ENUM && read_word(field, stored) == *(const int *)value;
     }
     read_value(field, stored, &old);
     g_autoptr(JsonNode) old_node = value_node(field, &old);
@@ -258,22 +305,34 @@ is_unchanged(const QJsonField *field, JsonObject *stored, const void *value, Jso
     return old_node == NULL || node == NULL ? old_node == node : json_node_equal(old_node, node);
 }
 
+static bool
+keeps_stored(const QJsonField *fields)
+{
+    return *fields->name == '\0';
+}
+
 void
 q_json_fields_read(const QJsonField *fields, JsonObject *object, void *record)
 {
     g_autoptr(JsonObject) source = object != NULL ? json_object_ref(object) : json_object_new();
 
-    for (const QJsonField *field = fields; field->name != NULL; field++) {
+    if (keeps_stored(fields)) {
+        G_STRUCT_MEMBER(JsonObject *, record, fields->offset) =
+            object != NULL ? json_object_ref(object) : NULL;
+    }
+    for (const QJsonField *field = fields + keeps_stored(fields); field->name != NULL; field++) {
         read_value(field, source, (char *)record + field->offset);
     }
 }
 
 JsonObject *
-q_json_fields_write(const QJsonField *fields, const void *record, JsonObject *stored)
+q_json_fields_write(const QJsonField *fields, const void *record)
 {
+    JsonObject *stored =
+        keeps_stored(fields) ? G_STRUCT_MEMBER(JsonObject *, record, fields->offset) : NULL;
     JsonObject *object = stored != NULL ? q_json_object_copy(stored) : json_object_new();
 
-    for (const QJsonField *field = fields; field->name != NULL; field++) {
+    for (const QJsonField *field = fields + keeps_stored(fields); field->name != NULL; field++) {
         const void *value = (const char *)record + field->offset;
         g_autoptr(JsonNode) node = value_node(field, value);
         bool omits_word = field->type == Q_FIELD_ENUM && !field->is_required;
@@ -288,6 +347,25 @@ q_json_fields_write(const QJsonField *fields, const void *record, JsonObject *st
         }
     }
     return object;
+}
+
+char *
+q_json_fields_text(const QJsonField *fields, const void *record)
+{
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, record);
+
+    return q_json_object_text(object, Q_JSON_COMPACT);
+}
+
+JsonArray *
+q_json_fields_rows(const QJsonField *fields, const GPtrArray *records)
+{
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < records->len; i++) {
+        json_array_add_object_element(rows, q_json_fields_write(fields, records->pdata[i]));
+    }
+    return rows;
 }
 
 void
@@ -314,6 +392,14 @@ q_json_fields_new(const QJsonField *fields, JsonObject *object, size_t size)
 
     q_json_fields_read(fields, object, record);
     return record;
+}
+
+void *
+q_json_fields_parse(const QJsonField *fields, const char *text, size_t size)
+{
+    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    return object != NULL ? q_json_fields_new(fields, object, size) : NULL;
 }
 
 void

@@ -4,8 +4,9 @@
 
 /*
  * Maps the members of a stored JSON object to a struct, for records that nodes of different
- * releases read and change. The writer starts from the object that was read and replaces only the
- * members whose value has changed. Unknown members and unknown values therefore survive.
+ * releases read and change. If a table begins with Q_JSON_STORED(), the writer starts from the
+ * object that was read and replaces only the members whose value has changed. Unknown members and
+ * unknown values then survive.
  */
 typedef enum {
     Q_FIELD_STRING,   /* char *; @fallback if absent */
@@ -16,12 +17,15 @@ typedef enum {
     Q_FIELD_BOOL,     /* bool, stored as 0 or 1 */
     Q_FIELD_FLAG,     /* bool, stored as false or true */
     Q_FIELD_TRISTATE, /* QTristate, stored as 0 or 1 */
-    Q_FIELD_ENUM,     /* an index of @words; 0 if absent, and the number of words if unknown */
+    Q_FIELD_ENUM,     /* an index of @words; @absent if absent, their number if unknown */
     Q_FIELD_CODED,    /* a value without pointers, which @coding turns into a string */
     Q_FIELD_IDS,      /* GArray * of uint32_t; NULL if absent */
     Q_FIELD_STRV,     /* char **; NULL if absent */
     Q_FIELD_STRINGS,  /* GPtrArray * that owns its strings; empty if absent, and always written */
     Q_FIELD_OBJECT,   /* JsonObject *, which another module interprets; NULL if absent */
+    Q_FIELD_TABLE,    /* JsonObject * that can be changed; empty if absent */
+    Q_FIELD_RECORD,   /* a pointer to a Q_JSON_NESTED() record; NULL if absent */
+    Q_FIELD_RECORDS,  /* GPtrArray * of those; always written, without elements of other types */
 } QJsonFieldType;
 
 /* A value of at most 32 bytes. All zeros is the absent one. */
@@ -33,7 +37,7 @@ typedef struct {
 typedef enum { Q_UNSET, Q_NO, Q_YES } QTristate;
 
 /* A table ends with a row of zeros. A member of another JSON type counts as absent. */
-typedef struct {
+typedef struct QJsonField {
     const char *name;
     QJsonFieldType type;
     size_t offset, size;
@@ -44,6 +48,12 @@ typedef struct {
     const QJsonCoding *coding;
     bool is_closed;   /* an unknown word counts as absent */
     bool is_required; /* it is also written if it has the absent value, unless that is NULL */
+
+    /* Of a nested record. A record that has one cannot be copied. */
+    const struct QJsonField *fields;
+    size_t record_size;
+    GDestroyNotify free;
+    bool is_shared; /* it is allocated as a GRcBox */
 } QJsonField;
 
 #define Q_JSON_FIELD(TYPE, MEMBER, NAME, ...)                                                      \
@@ -52,12 +62,19 @@ typedef struct {
         .type = __VA_ARGS__                                                                        \
     }
 
+#define Q_JSON_NESTED(TYPE, FIELDS, FREE)                                                          \
+    .fields = (FIELDS), .record_size = sizeof(TYPE), .free = (GDestroyNotify)(FREE)
+
+/* The member `JsonObject *stored`: the object that the record was read from, or NULL. */
+#define Q_JSON_STORED(TYPE) Q_JSON_FIELD(TYPE, stored, "", Q_FIELD_OBJECT)
+
 /** q_json_fields_read: sets the fields of @record. @object: NULL makes all of them absent */
 void q_json_fields_read(const QJsonField *fields, JsonObject *object, void *record);
 
-/** q_json_fields_write: (transfer full): @record as a new object.
- *  @stored: (nullable): the object that @record was read from */
-JsonObject *q_json_fields_write(const QJsonField *fields, const void *record, JsonObject *stored);
+/* (transfer full): @record as a new object or as compact text, and @records as objects. */
+JsonObject *q_json_fields_write(const QJsonField *fields, const void *record);
+char *q_json_fields_text(const QJsonField *fields, const void *record);
+JsonArray *q_json_fields_rows(const QJsonField *fields, const GPtrArray *records);
 
 void q_json_fields_clear(const QJsonField *fields, void *record);
 void q_json_fields_free(const QJsonField *fields,
@@ -65,6 +82,9 @@ void q_json_fields_free(const QJsonField *fields,
 
 /** q_json_fields_new: (transfer full): a zeroed record of @size bytes, with its fields read */
 void *q_json_fields_new(const QJsonField *fields, JsonObject *object, size_t size);
+
+/** q_json_fields_parse: likewise, but NULL if @text is NULL or not an object */
+void *q_json_fields_parse(const QJsonField *fields, const char *text, size_t size);
 
 /** q_json_fields_copy: overwrites the fields of @to with copies. Objects are shared. */
 void q_json_fields_copy(const QJsonField *fields, const void *from, void *to);

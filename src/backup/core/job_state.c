@@ -81,13 +81,13 @@ pending_json(const BackupPending *pending)
     if (pending->tries == 0) {
         return q_json_node_int(pending->vmid);
     }
-    return q_json_node_object(q_json_fields_write(pending_fields, pending, NULL));
+    return q_json_node_object(q_json_fields_write(pending_fields, pending));
 }
 
 char *
 backup_job_state_text(const BackupJobState *state)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state, NULL);
+    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state);
     JsonArray *pending = json_array_new();
 
     for (guint i = 0; i < state->pending->len; i++) {

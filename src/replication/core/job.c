@@ -340,7 +340,7 @@ replication_state_interrupt(ReplicationState *state)
 char *
 replication_state_text(const ReplicationState *state)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state, NULL);
+    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state);
 
     json_object_set_int_member(object, "duration_ms", (int64_t)(state->duration_s * 1000));
     return q_json_object_text(object, Q_JSON_PRETTY);

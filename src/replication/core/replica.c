@@ -48,6 +48,9 @@ static const QJsonField replica_fields[] = {
     Q_JSON_FIELD(Replica, found, "found", Q_FIELD_FLAG),
     Q_JSON_FIELD(Replica, accepted, "accepted", Q_FIELD_FLAG),
     Q_JSON_FIELD(Replica, marks, "marks", Q_FIELD_OBJECT),
+    Q_JSON_FIELD(Replica, labels, "labels", Q_FIELD_TABLE),
+    Q_JSON_FIELD(Replica, uuids, "uuids", Q_FIELD_TABLE),
+    Q_JSON_FIELD(Replica, faults, "faults", Q_FIELD_TABLE),
     { 0 },
 };
 
@@ -90,8 +93,7 @@ generation_read(JsonObject *object, ReplicaGeneration *generation)
 static void
 put_generation(JsonObject *object, const char *name, const ReplicaGeneration *generation)
 {
-    json_object_set_object_member(object, name,
-                                  q_json_fields_write(generation_fields, generation, NULL));
+    json_object_set_object_member(object, name, q_json_fields_write(generation_fields, generation));
 }
 
 /* ------------------------------------------------------------------ the record */
@@ -102,14 +104,6 @@ set_table(JsonObject **table, JsonObject *value)
 {
     g_clear_pointer(table, json_object_unref);
     *table = value != NULL ? json_object_ref(value) : json_object_new();
-}
-
-static void
-put_table(JsonObject *object, const char *name, JsonObject *table)
-{
-    if (json_object_get_size(table) > 0) {
-        json_object_set_object_member(object, name, json_object_ref(table));
-    }
 }
 
 Replica *
@@ -137,9 +131,6 @@ replica_record_free(Replica *replica)
         generation_clear(&replica->next);
         g_ptr_array_unref(replica->partial);
         g_clear_pointer(&replica->undo, g_ptr_array_unref);
-        json_object_unref(replica->labels);
-        json_object_unref(replica->uuids);
-        json_object_unref(replica->faults);
         g_free(replica);
     }
 }
@@ -154,6 +145,7 @@ replica_parse(const char *text, GError **error)
         return NULL;
     }
     replica = replica_record_new(NULL, 0);
+    q_json_fields_clear(replica_fields, replica);
     q_json_fields_read(replica_fields, object, replica);
     generation_read(q_json_object(object, "now"), &replica->now);
     generation_read(q_json_object(object, "next"), &replica->next);
@@ -162,9 +154,6 @@ replica_parse(const char *text, GError **error)
             replica->partial,
             q_json_strings_of(q_json_array(q_json_object(object, "partial"), "volumes")));
     }
-    set_table(&replica->labels, q_json_object(object, "labels"));
-    set_table(&replica->uuids, q_json_object(object, "uuids"));
-    set_table(&replica->faults, q_json_object(object, "faults"));
     const char *state = q_json_string(object, "state", "");
     if (strcmp(state, RESYNC) == 0 && q_json_object(object, "undo") != NULL) {
         replica->undo = q_json_strings_of(q_json_array(q_json_object(object, "undo"), "volumes"));
@@ -189,7 +178,7 @@ replica_parse(const char *text, GError **error)
 char *
 replica_text(const Replica *replica)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(replica_fields, replica, NULL);
+    g_autoptr(JsonObject) object = q_json_fields_write(replica_fields, replica);
 
     json_object_set_string_member(object, "state",
                                   replica->undo != NULL ? RESYNC : state_names[replica->state]);
@@ -205,9 +194,6 @@ replica_text(const Replica *replica)
     if (replica->undo != NULL) {
         put_generation(object, "undo", &(ReplicaGeneration){ .volumes = replica->undo });
     }
-    put_table(object, "labels", replica->labels);
-    put_table(object, "uuids", replica->uuids);
-    put_table(object, "faults", replica->faults);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }
 

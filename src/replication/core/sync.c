@@ -52,9 +52,7 @@ sync_record_parse(const char *text)
 char *
 sync_record_text(const SyncRecord *record)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(fields, record, NULL);
-
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return q_json_fields_text(fields, record);
 }
 
 void

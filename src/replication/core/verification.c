@@ -277,7 +277,7 @@ volumes_json(const GPtrArray *list)
 char *
 verification_text(const Verification *record)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(fields, record, NULL);
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, record);
 
     json_object_set_object_member(object, "damaged", volumes_json(record->damaged));
     json_object_set_object_member(object, "source-damaged", volumes_json(record->source_damaged));

@@ -35,7 +35,7 @@ disk_faults_new(void)
 JsonObject *
 disk_fault_json(const DiskFault *fault)
 {
-    return q_json_fields_write(fields, fault, nullptr);
+    return q_json_fields_write(fields, fault);
 }
 
 DiskFault *

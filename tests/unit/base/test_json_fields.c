@@ -10,11 +10,12 @@ typedef struct {
     QTristate tristate;
     Colour colour;
     GArray *ids;
-    JsonObject *object;
+    JsonObject *object, *stored;
 } Record;
 
 static const char *const colours[] = { "", "red", NULL };
 static const QJsonField fields[] = {
+    Q_JSON_STORED(Record),
     Q_JSON_FIELD(Record, string, "s", Q_FIELD_STRING),
     Q_JSON_FIELD(Record, text, "t", Q_FIELD_TEXT),
     Q_JSON_FIELD(Record, integer, "i", Q_FIELD_INT, .absent = 7),
@@ -59,7 +60,9 @@ test_write(void)
         Record record;
 
         q_json_fields_read(fields, values, &record);
-        g_autoptr(JsonObject) written = q_json_fields_write(fields, &record, stored);
+        g_clear_pointer(&record.stored, json_object_unref);
+        record.stored = g_steal_pointer(&stored);
+        g_autoptr(JsonObject) written = q_json_fields_write(fields, &record);
         g_autofree char *text = q_json_object_text(written, Q_JSON_COMPACT);
         g_assert_cmpstr(g_strdelimit(text, "\"", '\''), ==, cases[i].expected);
         q_json_fields_clear(fields, &record);
@@ -110,12 +113,55 @@ test_copy(void)
     Other *copy = q_json_fields_dup(other, record, sizeof *record);
 
     q_json_fields_free(other, record);
-    g_autoptr(JsonObject) written = q_json_fields_write(other, copy, NULL);
+    g_autoptr(JsonObject) written = q_json_fields_write(other, copy);
     g_autofree char *text = q_json_object_text(written, Q_JSON_COMPACT);
     g_assert_cmpstr(g_strdelimit(text, "\"", '\''), ==,
                     "{'f':true,'i':9,'l':[],'n':0.5,'s':'x','v':['a','']}");
     g_assert_cmpint(copy->colour, ==, NO_COLOUR);
     q_json_fields_free(other, copy);
+}
+
+static void
+record_free(gpointer record)
+{
+    q_json_fields_free(fields, record);
+}
+
+static void
+test_nested(void)
+{
+    typedef struct {
+        Record *one;
+        GPtrArray *many;
+        JsonObject *table, *stored;
+        Colour colour;
+    } Outer;
+    static const QJsonField outer[] = {
+        Q_JSON_STORED(Outer),
+        Q_JSON_FIELD(Outer, one, "one", Q_FIELD_RECORD, Q_JSON_NESTED(Record, fields, record_free)),
+        Q_JSON_FIELD(Outer, many, "many", Q_FIELD_RECORDS,
+                     Q_JSON_NESTED(Record, fields, record_free)),
+        Q_JSON_FIELD(Outer, table, "table", Q_FIELD_TABLE),
+        Q_JSON_FIELD(Outer, colour, "c", Q_FIELD_ENUM, .words = colours, .absent = RED),
+        { 0 },
+    };
+    g_autoptr(JsonObject) object = parse("{'one':{'new':1},'many':[1,{'new':2}],'table':{'a':1}}");
+    Outer *full = q_json_fields_new(outer, object, sizeof *full);
+    Outer *empty = q_json_fields_parse(outer, "{}", sizeof *empty);
+
+    full->one->id = 100;
+    ((Record *)full->many->pdata[0])->id = 101;
+    json_object_set_int_member(full->table, "b", 2);
+    g_autofree char *changed = q_json_fields_text(outer, full);
+    g_assert_cmpstr(g_strdelimit(changed, "\"", '\''), ==,
+                    "{'many':[{'id':101,'new':2}],'one':{'id':100,'new':1},'table':{'a':1,'b':2}}");
+    g_autofree char *unchanged = q_json_fields_text(outer, empty);
+    g_assert_cmpstr(unchanged, ==, "{\"many\":[]}");
+    g_assert_true(empty->one == NULL && empty->table != NULL && empty->colour == RED);
+    g_assert_null(q_json_fields_parse(outer, "[]", sizeof(Outer)));
+    g_assert_null(q_json_fields_parse(outer, NULL, sizeof(Outer)));
+    q_json_fields_free(outer, full);
+    q_json_fields_free(outer, empty);
 }
 
 int
@@ -125,5 +171,6 @@ main(int argc, char **argv)
     g_test_add_func("/json-fields/read", test_read);
     g_test_add_func("/json-fields/write", test_write);
     g_test_add_func("/json-fields/copy", test_copy);
+    g_test_add_func("/json-fields/nested", test_nested);
     return g_test_run();
 }

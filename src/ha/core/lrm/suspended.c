@@ -29,6 +29,8 @@ static const QJsonField note_fields[] = {
     Q_JSON_FIELD(HaSuspensionNote, doomed, "doomed", Q_FIELD_FLAG, .is_required = true),
     Q_JSON_FIELD(HaSuspensionNote, ended, "ended", Q_FIELD_CODED, .coding = &ha_generation_coding,
                  .is_required = true),
+    Q_JSON_FIELD(HaSuspensionNote, vms, "vms", Q_FIELD_RECORDS,
+                 Q_JSON_NESTED(HaSuspended, vm_fields, ha_suspended_free)),
     { 0 },
 };
 
@@ -156,39 +158,21 @@ ha_frozen_judge(HaFrozen *frozen)
 HaSuspensionNote *
 ha_suspension_note_parse(const char *text)
 {
-    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    g_autoptr(GPtrArray) rows = q_json_objects(object, "vms");
-    HaSuspensionNote *note = q_json_fields_new(note_fields, object, sizeof *note);
+    g_autoptr(JsonObject) object = q_json_parse_or_empty(text);
 
-    note->vms = ha_suspended_list();
-    for (guint i = 0; i < rows->len; i++) {
-        g_ptr_array_add(note->vms,
-                        q_json_fields_new(vm_fields, rows->pdata[i], sizeof(HaSuspended)));
-    }
-    return note;
+    return q_json_fields_new(note_fields, object, sizeof(HaSuspensionNote));
 }
 
 char *
 ha_suspension_note_text(const HaSuspensionNote *note)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(note_fields, note, NULL);
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < note->vms->len; i++) {
-        json_array_add_object_element(rows,
-                                      q_json_fields_write(vm_fields, note->vms->pdata[i], NULL));
-    }
-    json_object_set_array_member(object, "vms", rows);
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return q_json_fields_text(note_fields, note);
 }
 
 void
 ha_suspension_note_free(HaSuspensionNote *note)
 {
-    if (note != NULL) {
-        g_ptr_array_unref(note->vms);
-        g_free(note);
-    }
+    q_json_fields_free(note_fields, note);
 }
 
 const HaSuspended *

@@ -9,6 +9,7 @@ static_assert(G_N_ELEMENTS(phase_words) == ROTATION_UNKNOWN + 1);
 
 /* clang-format off */
 static const QJsonField fields[] = {
+    Q_JSON_STORED(RotationState),
     Q_JSON_FIELD(RotationState, phase,        "phase",          Q_FIELD_ENUM, .words = phase_words),
     Q_JSON_FIELD(RotationState, serial,       "serial",         Q_FIELD_INT),
     Q_JSON_FIELD(RotationState, node,         "node",           Q_FIELD_TEXT),
@@ -28,21 +29,13 @@ static const QJsonField fields[] = {
 RotationState *
 rotation_state_parse(const char *text)
 {
-    JsonObject *object = *text != '\0' ? q_json_parse_object(text, -1, NULL) : json_object_new();
-
-    if (object == NULL) {
-        return NULL;
-    }
-    RotationState *state = g_new0(RotationState, 1);
-    q_json_fields_read(fields, object, state);
-    state->stored = object;
-    return state;
+    return q_json_fields_parse(fields, *text != '\0' ? text : "{}", sizeof(RotationState));
 }
 
 char *
 rotation_state_format(const RotationState *state)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(fields, state, state->stored);
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, state);
 
     return q_json_object_text(object, Q_JSON_PRETTY);
 }
@@ -50,11 +43,7 @@ rotation_state_format(const RotationState *state)
 void
 rotation_state_free(RotationState *state)
 {
-    if (state != NULL) {
-        q_json_fields_clear(fields, state);
-        json_object_unref(state->stored);
-        g_free(state);
-    }
+    q_json_fields_free(fields, state);
 }
 
 bool

@@ -17,8 +17,9 @@ static_assert(G_N_ELEMENTS(vm_words) == SHUTDOWN_VM_UNKNOWN + 1);
 static_assert(G_N_ELEMENTS(phase_words) == SHUTDOWN_UNKNOWN_PHASE + 1);
 static_assert(G_N_ELEMENTS(record_words) == SHUTDOWN_RECORD_UNKNOWN + 1);
 
-enum { VM_FIELDS_OF_ONE_BOOT = 8 }; /* the first rows */
+enum { VM_FIELDS_OF_ONE_BOOT = 8 }; /* the first named rows */
 static const QJsonField vm_fields[] = {
+    Q_JSON_STORED(ShutdownVm),
     Q_JSON_FIELD(ShutdownVm, state,     "state",    Q_FIELD_ENUM, .words = vm_words),
     Q_JSON_FIELD(ShutdownVm, limit_ms,  "limit-ms", Q_FIELD_INT,  .absent = SHUTDOWN_UNSET),
     Q_JSON_FIELD(ShutdownVm, turn_ms,   "turn-ms",  Q_FIELD_INT,  .absent = SHUTDOWN_UNSET),
@@ -41,6 +42,7 @@ static const QJsonField vm_fields[] = {
 };
 
 static const QJsonField request_fields[] = {
+    Q_JSON_STORED(ShutdownRequest),
     Q_JSON_FIELD(ShutdownRequest, id,           "id",          Q_FIELD_TEXT),
     Q_JSON_FIELD(ShutdownRequest, user,         "user",        Q_FIELD_TEXT),
     Q_JSON_FIELD(ShutdownRequest, started_at_s, "starttime",   Q_FIELD_INT),
@@ -52,70 +54,58 @@ static const QJsonField request_fields[] = {
     { 0 },
 };
 
-static const QJsonField report_fields[] = {
-    Q_JSON_FIELD(ShutdownReport, boot,     "boot",     Q_FIELD_TEXT),
-    Q_JSON_FIELD(ShutdownReport, phase,    "phase",    Q_FIELD_ENUM, .words = phase_words),
-    Q_JSON_FIELD(ShutdownReport, list_id,  "list-id",  Q_FIELD_TEXT),
-    Q_JSON_FIELD(ShutdownReport, began_ms, "began-ms", Q_FIELD_INT),
-    Q_JSON_FIELD(ShutdownReport, off_s,    "off",      Q_FIELD_INT, .absent = SHUTDOWN_UNSET),
-    Q_JSON_FIELD(ShutdownReport, lines,    "lines",    Q_FIELD_INT),
-    { 0 },
-};
-
 static const QJsonField line_fields[] = {
+    Q_JSON_STORED(Line),
     Q_JSON_FIELD(Line, number, "n",    Q_FIELD_INT),
     Q_JSON_FIELD(Line, time_s, "time", Q_FIELD_INT),
     Q_JSON_FIELD(Line, text,   "text", Q_FIELD_STRING),
     { 0 },
 };
 
+static void vm_unref(gpointer vm), line_free(gpointer line);
+#define REQUEST Q_FIELD_RECORD, Q_JSON_NESTED(ShutdownRequest, request_fields, shutdown_request_unref), .is_shared = true
+#define VMS Q_FIELD_RECORDS, Q_JSON_NESTED(ShutdownVm, vm_fields, vm_unref), .is_shared = true
+
+static const QJsonField report_fields[] = {
+    Q_JSON_STORED(ShutdownReport),
+    Q_JSON_FIELD(ShutdownReport, boot,     "boot",     Q_FIELD_TEXT),
+    Q_JSON_FIELD(ShutdownReport, phase,    "phase",    Q_FIELD_ENUM, .words = phase_words),
+    Q_JSON_FIELD(ShutdownReport, list_id,  "list-id",  Q_FIELD_TEXT),
+    Q_JSON_FIELD(ShutdownReport, began_ms, "began-ms", Q_FIELD_INT),
+    Q_JSON_FIELD(ShutdownReport, off_s,    "off",      Q_FIELD_INT, .absent = SHUTDOWN_UNSET),
+    Q_JSON_FIELD(ShutdownReport, lines,    "lines",    Q_FIELD_INT),
+    Q_JSON_FIELD(ShutdownReport, request,  "request",  REQUEST),
+    Q_JSON_FIELD(ShutdownReport, vms,      "vms",      VMS),
+    Q_JSON_FIELD(ShutdownReport, log,      "log",      Q_FIELD_RECORDS, Q_JSON_NESTED(Line, line_fields, line_free)),
+    { 0 },
+};
+
 static const QJsonField record_fields[] = {
+    Q_JSON_STORED(ShutdownRecord),
     Q_JSON_FIELD(ShutdownRecord, state,      "state",   Q_FIELD_ENUM, .words = record_words),
     Q_JSON_FIELD(ShutdownRecord, ha,         "ha",      Q_FIELD_STRING),
     Q_JSON_FIELD(ShutdownRecord, has_waited, "waited",  Q_FIELD_BOOL),
     Q_JSON_FIELD(ShutdownRecord, starter,    "starter", Q_FIELD_STRING),
     Q_JSON_FIELD(ShutdownRecord, off_s,      "off",     Q_FIELD_INT),
+    Q_JSON_FIELD(ShutdownRecord, request,    "request", REQUEST),
+    Q_JSON_FIELD(ShutdownRecord, vms,        "vms",     VMS),
     { 0 },
 };
 
 static const QJsonField node_fields[] = {
+    Q_JSON_STORED(ShutdownNode),
     Q_JSON_FIELD(ShutdownNode, boot,     "boot",  Q_FIELD_STRING),
     Q_JSON_FIELD(ShutdownNode, is_plain, "plain", Q_FIELD_BOOL, .is_required = true),
     { 0 },
 };
 /* clang-format on */
 
-/* Returns: (transfer full): @object (nullable), for the member `stored` of @record */
-static JsonObject *
-read_fields(const QJsonField *fields, JsonObject *object, void *record)
-{
-    q_json_fields_read(fields, object, record);
-    return object != NULL ? json_object_ref(object) : NULL;
-}
-
-static void
-clear_fields(const QJsonField *fields, void *record, JsonObject *stored)
-{
-    q_json_fields_clear(fields, record);
-    if (stored != NULL) {
-        json_object_unref(stored);
-    }
-}
-
-static JsonObject *
-parse_object(const char *text)
-{
-    return text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-}
-
 /* ------------------------------------------------------------------ VMs */
 
 static void
-vm_clear(gpointer data)
+vm_clear(gpointer vm)
 {
-    ShutdownVm *vm = data;
-
-    clear_fields(vm_fields, vm, vm->stored);
+    q_json_fields_clear(vm_fields, vm);
 }
 
 static void
@@ -129,38 +119,24 @@ read_vm(GPtrArray *vms, JsonObject *object)
 {
     ShutdownVm *vm = g_rc_box_new0(ShutdownVm);
 
-    vm->stored = read_fields(vm_fields, object, vm);
+    q_json_fields_read(vm_fields, object, vm);
     g_ptr_array_add(vms, vm);
     return vm;
 }
 
-static GPtrArray *
-read_vms(JsonObject *holder)
+/* Returns: (transfer full): @holder, which has @vms, as text */
+static char *
+format_with_vms(JsonObject *holder, const GPtrArray *vms)
 {
-    g_autoptr(GPtrArray) rows = q_json_objects(holder, "vms");
-    GPtrArray *vms = shutdown_vms_new();
-
-    for (guint i = 0; i < rows->len; i++) {
-        read_vm(vms, rows->pdata[i]);
-    }
-    return vms;
-}
-
-static void
-write_vms(const GPtrArray *vms, JsonObject *holder)
-{
-    JsonArray *rows = json_array_new();
-
     for (guint i = 0; i < vms->len; i++) {
         const ShutdownVm *vm = vms->pdata[i];
-        JsonObject *row = q_json_fields_write(vm_fields, vm, vm->stored);
 
         if (vm->stored == NULL && vm->depends != NULL) { /* an HA resource always has it */
-            json_object_set_int_member(row, "probe", vm->has_probe);
+            json_object_set_int_member(q_json_object_at(q_json_array(holder, "vms"), i), "probe",
+                                       vm->has_probe);
         }
-        json_array_add_object_element(rows, row);
     }
-    json_object_set_array_member(holder, "vms", rows);
+    return q_json_object_text(holder, Q_JSON_COMPACT);
 }
 
 GPtrArray *
@@ -217,26 +193,6 @@ shutdown_vm_is_pending(const ShutdownVm *vm)
 
 /* ------------------------------------------------------------------ the request */
 
-static ShutdownRequest *
-read_request(JsonObject *object)
-{
-    if (object == NULL) {
-        return NULL;
-    }
-    ShutdownRequest *request = g_rc_box_new0(ShutdownRequest);
-    request->stored = read_fields(request_fields, object, request);
-    return request;
-}
-
-static void
-write_request(const ShutdownRequest *request, JsonObject *holder)
-{
-    if (request != NULL) {
-        json_object_set_object_member(
-            holder, "request", q_json_fields_write(request_fields, request, request->stored));
-    }
-}
-
 ShutdownRequest *
 shutdown_request_new(const char *id, const char *user, int64_t now_s, int64_t timeout_s,
                      int64_t wait_s)
@@ -255,17 +211,15 @@ shutdown_request_new(const char *id, const char *user, int64_t now_s, int64_t ti
 ShutdownRequest *
 shutdown_request_parse(const char *text)
 {
-    g_autoptr(JsonObject) object = parse_object(text);
+    g_autofree ShutdownRequest *parsed = q_json_fields_parse(request_fields, text, sizeof *parsed);
 
-    return read_request(object);
+    return parsed != NULL ? g_rc_box_dup(sizeof *parsed, parsed) : NULL;
 }
 
 char *
 shutdown_request_format(const ShutdownRequest *request)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(request_fields, request, request->stored);
-
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return q_json_fields_text(request_fields, request);
 }
 
 ShutdownRequest *
@@ -275,11 +229,9 @@ shutdown_request_ref(ShutdownRequest *request)
 }
 
 static void
-request_clear(gpointer data)
+request_clear(gpointer request)
 {
-    ShutdownRequest *request = data;
-
-    clear_fields(request_fields, request, request->stored);
+    q_json_fields_clear(request_fields, request);
 }
 
 void
@@ -297,52 +249,28 @@ shutdown_request_time_ms(const ShutdownRequest *request, int percent)
 /* ------------------------------------------------------------------ a node's report */
 
 static void
-line_free(gpointer data)
+line_free(gpointer line)
 {
-    Line *line = data;
-
-    clear_fields(line_fields, line, line->stored);
-    g_free(line);
-}
-
-static ShutdownReport *
-read_report(JsonObject *object)
-{
-    g_autoptr(GPtrArray) lines = q_json_objects(object, "log");
-    ShutdownReport *report = g_new0(ShutdownReport, 1);
-
-    report->stored = read_fields(report_fields, object, report);
-    report->request = read_request(object != NULL ? q_json_object(object, "request") : NULL);
-    report->vms = read_vms(object);
-    report->log = g_ptr_array_new_with_free_func(line_free);
-    for (guint i = 0; i < lines->len; i++) {
-        Line *line = g_new0(Line, 1);
-
-        line->stored = read_fields(line_fields, lines->pdata[i], line);
-        g_ptr_array_add(report->log, line);
-    }
-    return report;
+    q_json_fields_free(line_fields, line);
 }
 
 ShutdownReport *
 shutdown_report_parse(const char *text)
 {
-    g_autoptr(JsonObject) object = parse_object(text);
-
-    return object != NULL ? read_report(object) : NULL;
+    return q_json_fields_parse(report_fields, text, sizeof(ShutdownReport));
 }
 
 ShutdownReport *
 shutdown_report_from_list(JsonObject *list)
 {
-    g_autoptr(ShutdownReport) earlier = read_report(list);
-    ShutdownReport *report = read_report(NULL);
+    g_autoptr(ShutdownReport) earlier = q_json_fields_new(report_fields, list, sizeof *earlier);
+    ShutdownReport *report = q_json_fields_new(report_fields, NULL, sizeof *report);
 
     for (guint i = 0; i < earlier->vms->len; i++) {
         const ShutdownVm *vm = earlier->vms->pdata[i];
         g_autoptr(JsonObject) row = q_json_object_copy(vm->stored);
 
-        for (int n = 0; n < VM_FIELDS_OF_ONE_BOOT; n++) {
+        for (int n = 1; n <= VM_FIELDS_OF_ONE_BOOT; n++) {
             json_object_remove_member(row, vm_fields[n].name);
         }
         read_vm(report->vms, row);
@@ -356,35 +284,21 @@ shutdown_report_from_list(JsonObject *list)
 JsonArray *
 shutdown_report_log_json(const ShutdownReport *report)
 {
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < report->log->len; i++) {
-        const Line *line = report->log->pdata[i];
-
-        json_array_add_object_element(rows, q_json_fields_write(line_fields, line, line->stored));
-    }
-    return rows;
+    return q_json_fields_rows(line_fields, report->log);
 }
 
 char *
 shutdown_report_format(const ShutdownReport *report)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(report_fields, report, report->stored);
+    g_autoptr(JsonObject) object = q_json_fields_write(report_fields, report);
 
-    write_request(report->request, object);
-    write_vms(report->vms, object);
-    json_object_set_array_member(object, "log", shutdown_report_log_json(report));
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return format_with_vms(object, report->vms);
 }
 
 void
 shutdown_report_free(ShutdownReport *report)
 {
-    clear_fields(report_fields, report, report->stored);
-    g_clear_pointer(&report->request, shutdown_request_unref);
-    g_ptr_array_unref(report->vms);
-    g_ptr_array_unref(report->log);
-    g_free(report);
+    q_json_fields_free(report_fields, report);
 }
 
 void
@@ -424,9 +338,8 @@ node_free(gpointer data)
 {
     ShutdownNode *node = data;
 
-    clear_fields(node_fields, node, node->stored);
     g_free(node->name);
-    g_free(node);
+    q_json_fields_free(node_fields, node);
 }
 
 static void
@@ -435,20 +348,17 @@ read_node(JsonObject *nodes, const char *name, JsonNode *entry, gpointer record)
     if (JSON_NODE_HOLDS_OBJECT(entry)) {
         ShutdownNode *node = shutdown_record_add_node(record, name, NULL, false);
 
-        node->stored = read_fields(node_fields, json_node_get_object(entry), node);
+        q_json_fields_read(node_fields, json_node_get_object(entry), node);
     }
 }
 
 ShutdownRecord *
 shutdown_record_parse(const char *text)
 {
-    g_autoptr(JsonObject) object = parse_object(text);
+    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
     JsonObject *nodes = object != NULL ? q_json_object(object, "nodes") : NULL;
-    ShutdownRecord *record = g_new0(ShutdownRecord, 1);
+    ShutdownRecord *record = q_json_fields_new(record_fields, object, sizeof *record);
 
-    record->stored = read_fields(record_fields, object, record);
-    record->request = read_request(object != NULL ? q_json_object(object, "request") : NULL);
-    record->vms = read_vms(object);
     record->nodes = g_ptr_array_new_with_free_func(node_free);
     if (nodes != NULL) {
         json_object_foreach_member(nodes, read_node, record);
@@ -459,29 +369,23 @@ shutdown_record_parse(const char *text)
 char *
 shutdown_record_format(const ShutdownRecord *record)
 {
-    g_autoptr(JsonObject) object = q_json_fields_write(record_fields, record, record->stored);
+    g_autoptr(JsonObject) object = q_json_fields_write(record_fields, record);
     JsonObject *nodes = json_object_new();
 
     for (guint i = 0; i < record->nodes->len; i++) {
         const ShutdownNode *node = record->nodes->pdata[i];
 
-        json_object_set_object_member(nodes, node->name,
-                                      q_json_fields_write(node_fields, node, node->stored));
+        json_object_set_object_member(nodes, node->name, q_json_fields_write(node_fields, node));
     }
     json_object_set_object_member(object, "nodes", nodes);
-    write_request(record->request, object);
-    write_vms(record->vms, object);
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return format_with_vms(object, record->vms);
 }
 
 void
 shutdown_record_free(ShutdownRecord *record)
 {
-    clear_fields(record_fields, record, record->stored);
-    g_clear_pointer(&record->request, shutdown_request_unref);
     g_ptr_array_unref(record->nodes);
-    g_ptr_array_unref(record->vms);
-    g_free(record);
+    q_json_fields_free(record_fields, record);
 }
 
 bool

@@ -18,7 +18,33 @@ static_assert(G_N_ELEMENTS(status_words) == UPDATE_UNKNOWN + 1);
 static_assert(G_N_ELEMENTS(step_words) == UPDATE_STEP_UNKNOWN + 1);
 
 /* clang-format off */
+static const QJsonField node_fields[] = {
+    Q_JSON_STORED(UpdateNode),
+    Q_JSON_FIELD(UpdateNode, name,             "node",             Q_FIELD_TEXT),
+    Q_JSON_FIELD(UpdateNode, awaited,          "awaited",          Q_FIELD_IDS),
+    Q_JSON_FIELD(UpdateNode, keep_maintenance, "keep-maintenance", Q_FIELD_TRISTATE),
+    Q_JSON_FIELD(UpdateNode, baseline,         "baseline",         Q_FIELD_OBJECT),
+    Q_JSON_FIELD(UpdateNode, is_updated,       "updated",          Q_FIELD_BOOL),
+    Q_JSON_FIELD(UpdateNode, reboot_from,      "reboot-from",      Q_FIELD_STRING),
+    Q_JSON_FIELD(UpdateNode, is_checked,       "checked",          Q_FIELD_BOOL),
+    Q_JSON_FIELD(UpdateNode, is_accepted,      "accepted",         Q_FIELD_BOOL),
+    Q_JSON_FIELD(UpdateNode, restarted,        "restarted",        Q_FIELD_IDS),
+    Q_JSON_FIELD(UpdateNode, is_done,          "done",             Q_FIELD_BOOL),
+    { 0 },
+};
+
+static const QJsonField line_fields[] = {
+    Q_JSON_STORED(Line),
+    Q_JSON_FIELD(Line, number, "n",    Q_FIELD_INT),
+    Q_JSON_FIELD(Line, time_s, "time", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(Line, node,   "node", Q_FIELD_STRING),
+    Q_JSON_FIELD(Line, text,   "text", Q_FIELD_STRING),
+    { 0 },
+};
+
+static void node_free(gpointer node), line_free(gpointer line);
 static const QJsonField state_fields[] = {
+    Q_JSON_STORED(UpdateState),
     Q_JSON_FIELD(UpdateState, id,               "id",             Q_FIELD_TEXT),
     Q_JSON_FIELD(UpdateState, user,             "user",           Q_FIELD_TEXT),
     Q_JSON_FIELD(UpdateState, started_at_s,     "starttime",      Q_FIELD_INT),
@@ -37,62 +63,28 @@ static const QJsonField state_fields[] = {
     Q_JSON_FIELD(UpdateState, force,            "force",          Q_FIELD_BOOL),
     Q_JSON_FIELD(UpdateState, step,             "step",           Q_FIELD_ENUM, .words = step_words),
     Q_JSON_FIELD(UpdateState, boot,             "boot",           Q_FIELD_TEXT),
-    { 0 },
-};
-
-static const QJsonField node_fields[] = {
-    Q_JSON_FIELD(UpdateNode, name,             "node",             Q_FIELD_TEXT),
-    Q_JSON_FIELD(UpdateNode, awaited,          "awaited",          Q_FIELD_IDS),
-    Q_JSON_FIELD(UpdateNode, keep_maintenance, "keep-maintenance", Q_FIELD_TRISTATE),
-    Q_JSON_FIELD(UpdateNode, baseline,         "baseline",         Q_FIELD_OBJECT),
-    Q_JSON_FIELD(UpdateNode, is_updated,       "updated",          Q_FIELD_BOOL),
-    Q_JSON_FIELD(UpdateNode, reboot_from,      "reboot-from",      Q_FIELD_STRING),
-    Q_JSON_FIELD(UpdateNode, is_checked,       "checked",          Q_FIELD_BOOL),
-    Q_JSON_FIELD(UpdateNode, is_accepted,      "accepted",         Q_FIELD_BOOL),
-    Q_JSON_FIELD(UpdateNode, restarted,        "restarted",        Q_FIELD_IDS),
-    Q_JSON_FIELD(UpdateNode, is_done,          "done",             Q_FIELD_BOOL),
-    { 0 },
-};
-
-static const QJsonField line_fields[] = {
-    Q_JSON_FIELD(Line, number, "n",    Q_FIELD_INT),
-    Q_JSON_FIELD(Line, time_s, "time", Q_FIELD_INT, .is_required = true),
-    Q_JSON_FIELD(Line, node,   "node", Q_FIELD_STRING),
-    Q_JSON_FIELD(Line, text,   "text", Q_FIELD_STRING),
+    Q_JSON_FIELD(UpdateState, nodes,            "nodes",          Q_FIELD_RECORDS, Q_JSON_NESTED(UpdateNode, node_fields, node_free)),
+    Q_JSON_FIELD(UpdateState, log,              "log",            Q_FIELD_RECORDS, Q_JSON_NESTED(Line, line_fields, line_free)),
     { 0 },
 };
 /* clang-format on */
 
 static void
-node_free(gpointer data)
+node_free(gpointer node)
 {
-    UpdateNode *node = data;
-
-    q_json_fields_clear(node_fields, node);
-    g_clear_pointer(&node->stored, json_object_unref);
-    g_free(node);
+    q_json_fields_free(node_fields, node);
 }
 
 static void
-line_free(gpointer data)
+line_free(gpointer line)
 {
-    Line *line = data;
-
-    q_json_fields_clear(line_fields, line);
-    g_clear_pointer(&line->stored, json_object_unref);
-    g_free(line);
+    q_json_fields_free(line_fields, line);
 }
 
 void
 update_state_free(UpdateState *state)
 {
-    if (state != NULL) {
-        q_json_fields_clear(state_fields, state);
-        g_ptr_array_unref(state->nodes);
-        g_ptr_array_unref(state->log);
-        g_clear_pointer(&state->stored, json_object_unref);
-        g_free(state);
-    }
+    q_json_fields_free(state_fields, state);
 }
 
 /* ------------------------------------------------------------------ the reader and the writer */
@@ -100,28 +92,12 @@ update_state_free(UpdateState *state)
 UpdateState *
 update_state_from_json(JsonObject *object)
 {
-    g_autoptr(GPtrArray) nodes = q_json_objects(object, "nodes");
-    g_autoptr(GPtrArray) lines = q_json_objects(object, "log");
-    UpdateState *state = g_new0(UpdateState, 1);
+    UpdateState *state = q_json_fields_new(state_fields, object, sizeof *state);
 
-    q_json_fields_read(state_fields, object, state);
-    state->stored = object != NULL ? json_object_ref(object) : NULL;
-    state->nodes = g_ptr_array_new_with_free_func(node_free);
-    state->log = g_ptr_array_new_with_free_func(line_free);
-    for (guint i = 0; i < nodes->len; i++) {
-        UpdateNode *node = g_new0(UpdateNode, 1);
+    for (guint i = 0; i < state->nodes->len; i++) {
+        UpdateNode *node = state->nodes->pdata[i];
 
-        node->stored = json_object_ref(nodes->pdata[i]);
         node->has_begun = json_object_has_member(node->stored, BEGUN_MEMBER);
-        q_json_fields_read(node_fields, node->stored, node);
-        g_ptr_array_add(state->nodes, node);
-    }
-    for (guint i = 0; i < lines->len; i++) {
-        Line *line = g_new0(Line, 1);
-
-        line->stored = json_object_ref(lines->pdata[i]);
-        q_json_fields_read(line_fields, line->stored, line);
-        g_ptr_array_add(state->log, line);
     }
     return state;
 }
@@ -129,29 +105,21 @@ update_state_from_json(JsonObject *object)
 JsonObject *
 update_state_to_json(const UpdateState *state)
 {
-    JsonObject *object = q_json_fields_write(state_fields, state, state->stored);
+    g_autoptr(JsonObject) object = q_json_fields_write(state_fields, state);
 
-    if (json_object_get_size(object) == 0) {
-        return object; /* there has been no update */
+    if (state->stored != NULL && json_object_get_size(state->stored) == 0
+        && json_object_get_size(object) == 2) {
+        return json_object_new(); /* it has only the two lists: there has been no update */
     }
-    JsonArray *nodes = json_array_new(), *lines = json_array_new();
     for (guint i = 0; i < state->nodes->len; i++) {
         const UpdateNode *node = state->nodes->pdata[i];
-        JsonObject *entry = q_json_fields_write(node_fields, node, node->stored);
+        JsonObject *entry = q_json_object_at(q_json_array(object, "nodes"), i);
 
         if (node->has_begun && !json_object_has_member(entry, BEGUN_MEMBER)) {
             json_object_set_object_member(entry, BEGUN_MEMBER, json_object_new());
         }
-        json_array_add_object_element(nodes, entry);
     }
-    for (guint i = 0; i < state->log->len; i++) {
-        const Line *line = state->log->pdata[i];
-
-        json_array_add_object_element(lines, q_json_fields_write(line_fields, line, line->stored));
-    }
-    json_object_set_array_member(object, "nodes", nodes);
-    json_object_set_array_member(object, "log", lines);
-    return object;
+    return g_steal_pointer(&object);
 }
 
 static bool
