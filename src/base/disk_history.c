@@ -1,6 +1,6 @@
 #include "base/disk_history.h"
 #include <string.h>
-#include "base/json.h"
+#include "base/json_fields.h"
 
 struct DiskHistory {
     int64_t serial;
@@ -8,45 +8,36 @@ struct DiskHistory {
     GPtrArray *events; /* DiskEvent, oldest first */
 };
 
-static const char *const kind_names[] = {
+constexpr int UNKNOWN_KIND = DISK_EVENT_SNAPSHOT_DELETED + 1;
+
+static const char *const kind_names[UNKNOWN_KIND + 1] = {
     [DISK_EVENT_VM_DESTROYED] = "destroyed",   [DISK_EVENT_VM_CREATED] = "created",
     [DISK_EVENT_VOLUME_REPLACED] = "replaced", [DISK_EVENT_VOLUME_RESIZED] = "resized",
     [DISK_EVENT_ROLLBACK] = "rollback",        [DISK_EVENT_SNAPSHOT_DELETED] = "snapshot-deleted",
 };
 
-static void
-event_free(gpointer data)
-{
-    DiskEvent *event = data;
+static const QJsonField event_fields[] = {
+    Q_JSON_FIELD(DiskEvent, kind, "kind", Q_FIELD_ENUM, .words = kind_names, .absent = UNKNOWN_KIND,
+                 .is_required = true),
+    Q_JSON_FIELD(DiskEvent, serial, "serial", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(DiskEvent, subject, "subject", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(DiskEvent, node, "node", Q_FIELD_TEXT, .is_required = true),
+    { 0 },
+};
 
-    g_free(event->subject);
-    g_free(event->node);
-    g_free(event);
+static void
+event_free(gpointer event)
+{
+    q_json_fields_free(event_fields, event);
 }
 
-static void
-append_event(DiskHistory *history, DiskEventKind kind, int64_t serial, const char *subject,
-             const char *node)
-{
-    DiskEvent *event = g_new(DiskEvent, 1);
-
-    *event = (DiskEvent){ kind, serial, g_strdup(subject), g_strdup(node) };
-    g_ptr_array_add(history->events, event);
-}
-
-/* Kinds that this version does not know are skipped. */
-static void
-read_event(DiskHistory *history, JsonNode *node)
-{
-    JsonObject *row = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
-
-    for (size_t kind = 0; row != NULL && kind < G_N_ELEMENTS(kind_names); kind++) {
-        if (strcmp(kind_names[kind], q_json_string(row, "kind", "")) == 0) {
-            append_event(history, (DiskEventKind)kind, q_json_int(row, "serial", 0),
-                         q_json_string(row, "subject", ""), q_json_string(row, "node", ""));
-        }
-    }
-}
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(DiskHistory, serial, "serial", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(DiskHistory, horizon, "horizon", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(DiskHistory, events, "events", Q_FIELD_RECORDS,
+                 Q_JSON_NESTED(DiskEvent, event_fields, event_free)),
+    { 0 },
+};
 
 DiskHistory *
 disk_history_parse(const char *text, GError **error)
@@ -57,14 +48,13 @@ disk_history_parse(const char *text, GError **error)
     if (object == NULL) {
         return NULL;
     }
-    DiskHistory *history = g_new0(DiskHistory, 1);
-    JsonArray *rows = q_json_array(object, "events");
+    DiskHistory *history = q_json_fields_new(fields, object, sizeof *history);
 
-    history->serial = q_json_int(object, "serial", 0);
-    history->horizon = q_json_int(object, "horizon", 0);
-    history->events = g_ptr_array_new_with_free_func(event_free);
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        read_event(history, json_array_get_element(rows, i));
+    /* Kinds that this version does not know are skipped. */
+    for (guint i = history->events->len; i-- > 0;) {
+        if ((int)((const DiskEvent *)history->events->pdata[i])->kind == UNKNOWN_KIND) {
+            g_ptr_array_remove_index(history->events, i);
+        }
     }
     return history;
 }
@@ -72,32 +62,13 @@ disk_history_parse(const char *text, GError **error)
 char *
 disk_history_text(const DiskHistory *history)
 {
-    g_autoptr(JsonObject) object = json_object_new();
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < history->events->len; i++) {
-        const DiskEvent *event = history->events->pdata[i];
-        JsonObject *row = json_object_new();
-
-        json_object_set_string_member(row, "kind", kind_names[event->kind]);
-        json_object_set_int_member(row, "serial", event->serial);
-        json_object_set_string_member(row, "subject", event->subject);
-        json_object_set_string_member(row, "node", event->node);
-        json_array_add_object_element(rows, row);
-    }
-    json_object_set_int_member(object, "serial", history->serial);
-    json_object_set_int_member(object, "horizon", history->horizon);
-    json_object_set_array_member(object, "events", rows);
-    return q_json_object_text(object, Q_JSON_COMPACT);
+    return q_json_fields_text(fields, history);
 }
 
 void
 disk_history_free(DiskHistory *history)
 {
-    if (history != NULL) {
-        g_ptr_array_unref(history->events);
-        g_free(history);
-    }
+    q_json_fields_free(fields, history);
 }
 
 int64_t
@@ -156,7 +127,8 @@ disk_history_add(DiskHistory *history, DiskEventKind kind, const char *subject, 
         }
     }
     disk_history_advance(history, now_ms);
-    append_event(history, kind, history->serial, name, node);
+    const DiskEvent event = { kind, history->serial, g_strdup(name), g_strdup(node) };
+    g_ptr_array_add(history->events, g_memdup2(&event, sizeof event));
     if (history->events->len > DISK_HISTORY_EVENTS_MAX) {
         drop_oldest(history);
     }

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "base/json.h"
+#include "base/json_fields.h"
 #include "base/sorted.h"
 #include "cluster/cluster_paths.h"
 #include "sys/clock.h"
@@ -22,18 +22,29 @@
 #define HISTORY_PATH Q_DB_DIR "/history.log"
 #define DATABASE "config.db" /* and what SQLite keeps beside it */
 
-static const char *const step_names[] = { "none", "request", "files", "database", "vote" };
+static const char *const step_names[] = { "none", "request", "files", "database", "vote", NULL };
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(JoinState, step, "step", Q_FIELD_ENUM, .words = step_names, .is_closed = true,
+                 .is_required = true),
+    Q_JSON_FIELD(JoinState, host, "host", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(JoinState, fingerprint, "fingerprint", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(JoinState, node, "node", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(JoinState, secret, "secret", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(JoinState, origin, "origin", Q_FIELD_STRING),
+    Q_JSON_FIELD(JoinState, had_key, "had-key", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(JoinState, had_conf, "had-conf", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(JoinState, had_corosync, "had-corosync", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(JoinState, may_replace, "may-replace", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(JoinState, leaves, "leaves", Q_FIELD_FLAG, .is_required = true),
+    { 0 },
+};
 
 /* ------------------------------------------------------------------ the state's file */
 
 void
 join_state_clear(JoinState *state)
 {
-    g_clear_pointer(&state->host, g_free);
-    g_clear_pointer(&state->fingerprint, g_free);
-    g_clear_pointer(&state->node, g_free);
-    g_clear_pointer(&state->secret, g_free);
-    g_clear_pointer(&state->origin, g_free);
+    q_json_fields_clear(fields, state);
 }
 
 bool
@@ -46,40 +57,17 @@ join_state_load(JoinState *state, GError **error)
     state->step = JOIN_NONE;
     if (result != Q_RECORD_FOUND)
         return result == Q_RECORD_MISSING || q_propagate_error(error, &why);
-    const char *step = q_json_string(file, "step", "");
-    for (size_t i = 0; i < G_N_ELEMENTS(step_names); i++)
-        if (strcmp(step, step_names[i]) == 0)
-            state->step = (JoinStep)i;
     join_state_clear(state);
-    state->host = g_strdup(q_json_string(file, "host", ""));
-    state->fingerprint = g_strdup(q_json_string(file, "fingerprint", ""));
-    state->node = g_strdup(q_json_string(file, "node", ""));
-    state->secret = g_strdup(q_json_string(file, "secret", ""));
-    state->origin = g_strdup(q_json_string(file, "origin", NULL));
-    state->had_key = q_json_bool(file, "had-key", false);
-    state->had_conf = q_json_bool(file, "had-conf", false);
-    state->had_corosync = q_json_bool(file, "had-corosync", false);
-    state->may_replace = q_json_bool(file, "may-replace", false);
-    state->leaves = q_json_bool(file, "leaves", false);
+    q_json_fields_read(fields, file, state);
     return true;
 }
 
 bool
 join_state_enter(JoinState *state, JoinStep step, GError **error)
 {
-    g_autoptr(JsonObject) file = json_object_new();
+    g_autoptr(JsonObject) file = q_json_fields_write(fields, state);
 
     json_object_set_string_member(file, "step", step_names[step]);
-    json_object_set_string_member(file, "host", state->host);
-    json_object_set_string_member(file, "fingerprint", state->fingerprint);
-    json_object_set_string_member(file, "node", state->node);
-    json_object_set_string_member(file, "secret", state->secret);
-    json_object_set_boolean_member(file, "had-key", state->had_key);
-    json_object_set_boolean_member(file, "had-conf", state->had_conf);
-    json_object_set_boolean_member(file, "had-corosync", state->had_corosync);
-    json_object_set_boolean_member(file, "may-replace", state->may_replace);
-    json_object_set_boolean_member(file, "leaves", state->leaves);
-    q_json_set_optional(file, "origin", state->origin);
     if (!q_file_make_dir(Q_STATE_DIR, 0755, error)
         || !q_record_write(Q_RECORD_JOIN, STATE_PATH, file, error))
         return false;

@@ -1,7 +1,7 @@
 #include "guest/volume/live_restore.h"
 #include <string.h>
 #include <unistd.h>
-#include "base/json.h"
+#include "base/json_fields.h"
 #include "cfs/client/queries.h"
 #include "guest/core/volumes.h"
 #include "guest/qemu/process.h"
@@ -13,6 +13,20 @@
 #define GIVE_UP "to give up, destroy the VM or restore it again with force"
 
 enum { RECORD_MAX_BYTES = 1 << 20 };
+
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(LiveRestore, id, "id", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, node, "node", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, backup, "backup", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, repository, "repository", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, directory, "directory", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, kib_s, "bwlimit", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, is_rehearsal, "rehearsal", Q_FIELD_FLAG, .is_required = true),
+    Q_JSON_FIELD(LiveRestore, drives, "drives", Q_FIELD_STRINGS),
+    Q_JSON_FIELD(LiveRestore, volumes, "volumes", Q_FIELD_STRINGS),
+    Q_JSON_FIELD(LiveRestore, replaced, "replaced", Q_FIELD_STRINGS),
+    { 0 },
+};
 
 LiveRestore *
 live_restore_new(uint32_t vmid, const char *node)
@@ -31,17 +45,7 @@ live_restore_new(uint32_t vmid, const char *node)
 void
 live_restore_free(LiveRestore *restore)
 {
-    if (restore != NULL) {
-        g_free(restore->id);
-        g_free(restore->node);
-        g_free(restore->backup);
-        g_free(restore->repository);
-        g_free(restore->directory);
-        g_ptr_array_unref(restore->drives);
-        g_ptr_array_unref(restore->volumes);
-        g_ptr_array_unref(restore->replaced);
-        g_free(restore);
-    }
+    q_json_fields_free(fields, restore);
 }
 
 /* ------------------------------------------------------------------ the record */
@@ -67,35 +71,15 @@ live_restore_remove_local(uint32_t vmid)
     unlink(path);
 }
 
-static void
-read_strings(JsonObject *record, const char *name, GPtrArray *strings)
-{
-    JsonArray *array = q_json_array(record, name);
-
-    for (guint i = 0; array != NULL && i < json_array_get_length(array); i++) {
-        g_ptr_array_add(strings, g_strdup(q_json_string_at(array, i)));
-    }
-}
-
 static LiveRestore *
 parse_record(uint32_t vmid, const char *text)
 {
-    g_autoptr(JsonObject) record = q_json_parse_object(text, -1, NULL);
+    g_autoptr(LiveRestore) restore = q_json_fields_parse(fields, text, sizeof *restore);
 
-    if (record == NULL) {
+    if (restore == NULL) {
         return NULL;
     }
-    g_autoptr(LiveRestore) restore = live_restore_new(vmid, q_json_string(record, "node", ""));
-    g_free(restore->id);
-    restore->id = g_strdup(q_json_string(record, "id", ""));
-    restore->backup = g_strdup(q_json_string(record, "backup", ""));
-    restore->repository = g_strdup(q_json_string(record, "repository", ""));
-    restore->directory = g_strdup(q_json_string(record, "directory", ""));
-    restore->kib_s = q_json_int(record, "bwlimit", 0);
-    restore->is_rehearsal = q_json_bool(record, "rehearsal", false);
-    read_strings(record, "drives", restore->drives);
-    read_strings(record, "volumes", restore->volumes);
-    read_strings(record, "replaced", restore->replaced);
+    restore->vmid = vmid;
     return restore->directory[0] == '/' && restore->drives->len == restore->volumes->len
                ? g_steal_pointer(&restore)
                : NULL;
@@ -104,18 +88,7 @@ parse_record(uint32_t vmid, const char *text)
 static char *
 format_record(const LiveRestore *restore)
 {
-    g_autoptr(JsonObject) record = q_json_with_string("id", restore->id);
-
-    json_object_set_string_member(record, "node", restore->node);
-    json_object_set_string_member(record, "backup", restore->backup);
-    json_object_set_string_member(record, "repository", restore->repository);
-    json_object_set_string_member(record, "directory", restore->directory);
-    json_object_set_int_member(record, "bwlimit", restore->kib_s);
-    json_object_set_boolean_member(record, "rehearsal", restore->is_rehearsal);
-    json_object_set_array_member(record, "drives", q_json_strings(restore->drives));
-    json_object_set_array_member(record, "volumes", q_json_strings(restore->volumes));
-    json_object_set_array_member(record, "replaced", q_json_strings(restore->replaced));
-    return q_json_object_text(record, Q_JSON_COMPACT);
+    return q_json_fields_text(fields, restore);
 }
 
 bool

@@ -1,11 +1,27 @@
 #include "notify/core/event.h"
 #include <string.h>
+#include "base/json_fields.h"
 #include "base/json_write.h"
 #include "base/shorten.h"
 
 enum { ID_MAX_BYTES = 128 };
 
-static const char *const severity_names[] = { "info", "notice", "unknown", "warning", "error" };
+static const char *const severity_names[] = {
+    "info", "notice", "unknown", "warning", "error", NULL
+};
+
+static const QJsonField event_fields[] = {
+    Q_JSON_FIELD(NotifyEvent, id, "id", Q_FIELD_STRING),
+    Q_JSON_FIELD(NotifyEvent, time_ms, "time-ms", Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(NotifyEvent, severity, "severity", Q_FIELD_ENUM, .words = severity_names,
+                 .is_required = true),
+    Q_JSON_FIELD(NotifyEvent, title, "title", Q_FIELD_STRING),
+    Q_JSON_FIELD(NotifyEvent, message, "message", Q_FIELD_STRING),
+    Q_JSON_FIELD(NotifyEvent, fields, "fields", Q_FIELD_TABLE, .is_required = true),
+    Q_JSON_FIELD(NotifyEvent, sent, "sent", Q_FIELD_TABLE),
+    Q_JSON_FIELD(NotifyEvent, mailto, "mailto", Q_FIELD_STRV),
+    { 0 },
+};
 
 const char *
 notify_severity_name(NotifySeverity severity)
@@ -16,7 +32,7 @@ notify_severity_name(NotifySeverity severity)
 bool
 notify_severity_parse(const char *name, NotifySeverity *severity)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(severity_names); i++) {
+    for (size_t i = 0; severity_names[i] != NULL; i++) {
         if (g_strcmp0(name, severity_names[i]) == 0) {
             *severity = (NotifySeverity)i;
             return true;
@@ -44,16 +60,7 @@ notify_event_new(const char *type, const char *hostname, NotifySeverity severity
 void
 notify_event_free(NotifyEvent *event)
 {
-    if (event == NULL) {
-        return;
-    }
-    g_free(event->id);
-    g_free(event->title);
-    g_free(event->message);
-    json_object_unref(event->fields);
-    json_object_unref(event->sent);
-    g_strfreev(event->mailto);
-    g_free(event);
+    q_json_fields_free(event_fields, event);
 }
 
 void
@@ -74,42 +81,13 @@ notify_event_field(const NotifyEvent *event, const char *name)
 NotifyEvent *
 notify_event_copy(const NotifyEvent *event)
 {
-    NotifyEvent *copy = g_new0(NotifyEvent, 1);
-
-    *copy = (NotifyEvent){ .id = g_strdup(event->id),
-                           .time_ms = event->time_ms,
-                           .severity = event->severity,
-                           .title = g_strdup(event->title),
-                           .message = g_strdup(event->message),
-                           .fields = q_json_object_copy(event->fields),
-                           .mailto = g_strdupv(event->mailto),
-                           .sent = q_json_object_copy(event->sent) };
-    return copy;
+    return q_json_fields_dup(event_fields, event, sizeof *event);
 }
 
 JsonObject *
 notify_event_to_json(const NotifyEvent *event)
 {
-    JsonObject *object = json_object_new();
-
-    json_object_set_string_member(object, "id", event->id);
-    json_object_set_int_member(object, "time-ms", event->time_ms);
-    json_object_set_string_member(object, "severity", notify_severity_name(event->severity));
-    json_object_set_string_member(object, "title", event->title);
-    json_object_set_string_member(object, "message", event->message);
-    json_object_set_object_member(object, "fields", json_object_ref(event->fields));
-    if (json_object_get_size(event->sent) > 0) {
-        json_object_set_object_member(object, "sent", json_object_ref(event->sent));
-    }
-    if (event->mailto != NULL) {
-        JsonArray *mailto = json_array_new();
-
-        for (char **address = event->mailto; *address != NULL; address++) {
-            json_array_add_string_element(mailto, *address);
-        }
-        json_object_set_array_member(object, "mailto", mailto);
-    }
-    return object;
+    return q_json_fields_write(event_fields, event);
 }
 
 /* The ID becomes a file name and part of mail and HTTP headers. */
@@ -179,8 +157,7 @@ notify_events_text(const GPtrArray *events)
     GString *text = g_string_new(NULL);
 
     for (guint i = 0; i < events->len; i++) {
-        g_autoptr(JsonObject) object = notify_event_to_json(events->pdata[i]);
-        g_autofree char *line = q_json_object_text(object, Q_JSON_COMPACT);
+        g_autofree char *line = q_json_fields_text(event_fields, events->pdata[i]);
 
         if (text->len + strlen(line) >= NOTIFY_FILE_MAX_BYTES) {
             break;

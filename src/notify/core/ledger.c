@@ -8,17 +8,32 @@
 
 enum { ERROR_MAX_BYTES = 300, SHRINK_STEP = 50 };
 
-static const char *const state_names[] = { "pending", "sent", "failed" };
+static const char *const state_names[] = { "pending", "sent", "failed", NULL };
+
+static const QJsonField delivery_fields[] = {
+    Q_JSON_FIELD(NotifyDelivery, target, "name", Q_FIELD_TEXT, .is_required = true),
+    Q_JSON_FIELD(NotifyDelivery, state, "state", Q_FIELD_ENUM, .words = state_names,
+                 .absent = NOTIFY_FAILED, .is_closed = true, .is_required = true),
+    Q_JSON_FIELD(NotifyDelivery, attempts, "attempts", Q_FIELD_INT, .max = G_MAXINT - 1,
+                 .is_required = true),
+    Q_JSON_FIELD(NotifyDelivery, time_s, "time", Q_FIELD_INT),
+    Q_JSON_FIELD(NotifyDelivery, error, "error", Q_FIELD_STRING),
+    Q_JSON_FIELD(NotifyDelivery, due_ms, "due-ms", Q_FIELD_INT),
+    Q_JSON_FIELD(NotifyDelivery, message_id, "message-id", Q_FIELD_STRING),
+    { 0 },
+};
+
+static const QJsonField ledger_fields[] = {
+    Q_JSON_FIELD(NotifyLedger, targets, "targets", Q_FIELD_TABLE, .is_required = true),
+    Q_JSON_FIELD(NotifyLedger, fenced, "fenced", Q_FIELD_TABLE, .is_required = true),
+    Q_JSON_FIELD(NotifyLedger, dropped, "dropped", Q_FIELD_INT, .is_required = true),
+    { 0 },
+};
 
 static void
-delivery_free(gpointer data)
+delivery_free(gpointer delivery)
 {
-    NotifyDelivery *delivery = data;
-
-    g_free(delivery->target);
-    g_free(delivery->error);
-    g_free(delivery->message_id);
-    g_free(delivery);
+    q_json_fields_free(delivery_fields, delivery);
 }
 
 /* @event: (transfer full) */
@@ -60,9 +75,7 @@ notify_ledger_free(NotifyLedger *ledger)
 {
     if (ledger != NULL) {
         g_ptr_array_unref(ledger->entries);
-        json_object_unref(ledger->targets);
-        json_object_unref(ledger->fenced);
-        g_free(ledger);
+        q_json_fields_free(ledger_fields, ledger);
     }
 }
 
@@ -94,43 +107,22 @@ notify_entry_delivery(const NotifyEntry *entry, const char *target)
 
 /* ------------------------------------------------------------------ reading */
 
-static NotifyDelivery *
-delivery_from_json(JsonObject *object)
-{
-    NotifyDelivery *delivery = g_new0(NotifyDelivery, 1);
-    const char *state = q_json_string(object, "state", "");
-
-    *delivery = (NotifyDelivery){
-        .target = g_strdup(q_json_string(object, "name", "")),
-        .state = strcmp(state, state_names[NOTIFY_SENT]) == 0      ? NOTIFY_SENT
-                 : strcmp(state, state_names[NOTIFY_PENDING]) == 0 ? NOTIFY_PENDING
-                                                                   : NOTIFY_FAILED,
-        .attempts = (int)CLAMP(q_json_int(object, "attempts", 0), 0, G_MAXINT - 1),
-        .time_s = q_json_int(object, "time", 0),
-        .error = g_strdup(q_json_string(object, "error", NULL)),
-        .due_ms = q_json_int(object, "due-ms", 0),
-        .message_id = g_strdup(q_json_string(object, "message-id", NULL)),
-    };
-    return delivery;
-}
-
 static void
 read_entry(NotifyLedger *ledger, JsonObject *object)
 {
-    NotifyEvent *event = object != NULL ? notify_event_from_json(object, NULL) : NULL;
+    NotifyEvent *event = notify_event_from_json(object, NULL);
 
     if (event == NULL) {
         return;
     }
     NotifyEntry *entry = entry_new(event);
-    JsonArray *targets = q_json_array(object, "targets");
+    g_autoptr(GPtrArray) targets = q_json_objects(object, "targets");
     entry->file = g_strdup(q_json_string(object, "file", NULL));
     entry->queued_ms = q_json_int(object, "queued-ms", 0);
     entry->size_bytes = CLAMP(q_json_int(object, "size", 0), 0, NOTIFY_MESSAGE_MAX_BYTES);
-    for (guint i = 0; targets != NULL && i < json_array_get_length(targets); i++) {
-        if (q_json_object_at(targets, i) != NULL) {
-            g_ptr_array_add(entry->deliveries, delivery_from_json(q_json_object_at(targets, i)));
-        }
+    for (guint i = 0; i < targets->len; i++) {
+        g_ptr_array_add(entry->deliveries, q_json_fields_new(delivery_fields, targets->pdata[i],
+                                                             sizeof(NotifyDelivery)));
     }
     if (entry->file == NULL) {
         notify_entry_fail(entry, NULL, "the text of the event is lost");
@@ -139,27 +131,16 @@ read_entry(NotifyLedger *ledger, JsonObject *object)
     g_ptr_array_add(ledger->entries, entry);
 }
 
-static JsonObject *
-copy_member(JsonObject *object, const char *name)
-{
-    JsonObject *member = object != NULL ? q_json_object(object, name) : NULL;
-
-    return member != NULL ? q_json_object_copy(member) : json_object_new();
-}
-
 NotifyLedger *
 notify_ledger_parse(const char *text)
 {
-    NotifyLedger *ledger = g_new0(NotifyLedger, 1);
-    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    JsonArray *events = object != NULL ? q_json_array(object, "events") : NULL;
+    g_autoptr(JsonObject) object = q_json_parse_or_empty(text);
+    g_autoptr(GPtrArray) events = q_json_objects(object, "events");
+    NotifyLedger *ledger = q_json_fields_new(ledger_fields, object, sizeof *ledger);
 
     ledger->entries = g_ptr_array_new_with_free_func(entry_free);
-    ledger->targets = copy_member(object, "targets");
-    ledger->fenced = copy_member(object, "fenced");
-    ledger->dropped = object != NULL ? q_json_int(object, "dropped", 0) : 0;
-    for (guint i = 0; events != NULL && i < json_array_get_length(events); i++) {
-        read_entry(ledger, q_json_object_at(events, i));
+    for (guint i = 0; i < events->len; i++) {
+        read_entry(ledger, events->pdata[i]);
     }
     return ledger;
 }
@@ -239,7 +220,8 @@ void
 notify_ledger_record_target(NotifyLedger *ledger, const char *target, const char *error,
                             int64_t now_ms)
 {
-    JsonObject *status = copy_member(ledger->targets, target);
+    JsonObject *before = q_json_object(ledger->targets, target);
+    JsonObject *status = before != NULL ? q_json_object_copy(before) : json_object_new();
 
     json_object_set_object_member(ledger->targets, target, status);
     if (error != NULL) {
@@ -370,19 +352,13 @@ deliveries_json(const NotifyEntry *entry, bool for_file)
     JsonArray *rows = json_array_new();
 
     for (guint i = 0; i < entry->deliveries->len; i++) {
-        const NotifyDelivery *delivery = entry->deliveries->pdata[i];
-        JsonObject *row = json_object_new();
+        NotifyDelivery shown = *(const NotifyDelivery *)entry->deliveries->pdata[i];
 
-        json_object_set_string_member(row, "name", delivery->target);
-        json_object_set_string_member(row, "state", state_names[delivery->state]);
-        json_object_set_int_member(row, "attempts", delivery->attempts);
-        q_json_set_nonzero(row, "time", delivery->time_s);
-        q_json_set_optional(row, "error", delivery->error);
-        if (for_file && delivery->state == NOTIFY_PENDING) {
-            json_object_set_int_member(row, "due-ms", delivery->due_ms);
-            json_object_set_string_member(row, "message-id", delivery->message_id);
+        if (!for_file || shown.state != NOTIFY_PENDING) {
+            shown.due_ms = 0;
+            shown.message_id = NULL;
         }
-        json_array_add_object_element(rows, row);
+        json_array_add_object_element(rows, q_json_fields_write(delivery_fields, &shown));
     }
     return rows;
 }
@@ -420,16 +396,13 @@ notify_entry_row(const NotifyEntry *entry)
 static char *
 format_ledger(const NotifyLedger *ledger)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_json_fields_write(ledger_fields, ledger);
     JsonArray *events = json_array_new();
 
     for (guint i = 0; i < ledger->entries->len; i++) {
         json_array_add_object_element(events, entry_json(ledger->entries->pdata[i], true));
     }
     json_object_set_array_member(object, "events", events);
-    json_object_set_object_member(object, "targets", json_object_ref(ledger->targets));
-    json_object_set_object_member(object, "fenced", json_object_ref(ledger->fenced));
-    json_object_set_int_member(object, "dropped", ledger->dropped);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 

@@ -1,5 +1,6 @@
 #include "storage/restic/state.h"
 #include <string.h>
+#include "base/json_fields.h"
 #include "cfs/client/queries.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -17,14 +18,6 @@ restic_state_path(const char *storage)
 }
 
 /* The catalog has a copy of each failure, so invalid text may count as empty. */
-static JsonObject *
-parse(const char *text)
-{
-    JsonObject *state = q_json_parse_object(text, -1, NULL);
-
-    return state != NULL ? state : json_object_new();
-}
-
 JsonObject *
 restic_state_read(const char *storage, GError **error)
 {
@@ -37,7 +30,7 @@ restic_state_read(const char *storage, GError **error)
         q_propagate_error(error, &cause);
         return NULL;
     }
-    return parse(text != NULL ? text : "{}");
+    return q_json_parse_or_empty(text);
 }
 
 ResticVerification
@@ -122,7 +115,7 @@ static char *
 set_member(const char *text, gpointer data, GError **error)
 {
     const Member *member = data;
-    g_autoptr(JsonObject) state = parse(text);
+    g_autoptr(JsonObject) state = q_json_parse_or_empty(text);
 
     json_object_set_member(state, member->name, json_node_copy(member->value));
     return q_json_object_text(state, Q_JSON_COMPACT);
@@ -149,7 +142,7 @@ static char *
 claim_member(const char *text, gpointer data, GError **error)
 {
     Claim *claim = data;
-    g_autoptr(JsonObject) state = parse(text);
+    g_autoptr(JsonObject) state = q_json_parse_or_empty(text);
 
     claim->is_ours = q_json_int(state, claim->name, 0) != claim->number;
     json_object_set_int_member(state, claim->name, claim->number);
@@ -203,7 +196,7 @@ restic_state_claim_compaction(CfsClient *cfs, const char *storage, int64_t now_s
     g_autofree char *path = restic_state_path(storage);
     uint64_t version = CFS_ABSENT;
     g_autofree char *text = cfs_read_or_empty(cfs, path, &version, NULL);
-    g_autoptr(JsonObject) state = text != NULL ? parse(text) : NULL;
+    g_autoptr(JsonObject) state = text != NULL ? q_json_parse_or_empty(text) : NULL;
     int64_t due_s = state != NULL ? q_json_int(state, DUE, 0) : 0;
 
     /* A later time was written while a clock was wrong. */
