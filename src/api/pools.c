@@ -210,22 +210,11 @@ create(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     return true;
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
-{
-    return access_change_run(call, "create pool", create, data, error);
-}
-
-const ApiMethod api_pools_create = {
-    .verb = API_POST,
-    .path = "/pools",
-    .name = "pools_create",
-    .doc = "Create a pool.",
-    .params = create_params,
-    .access = "perm(/pool/{poolid}, Pool.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = create_run,
+const AccessChangeMethod api_pools_create = {
+    ACCESS_CHANGE(API_POST, "/pools", .name = "pools_create", .params = create_params,
+                  .access = "perm(/pool/{poolid}, Pool.Allocate)", .doc = "Create a pool."),
+    .action = "create pool",
+    .change = create,
 };
 
 static const ApiParam delete_params[] = { PARAM_POOL, { 0 } };
@@ -259,21 +248,16 @@ remove_pool(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     return true;
 }
 
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    return access_change_run(call, "delete pool", remove_pool, data, error);
-}
-
 #define DELETE_ROW(PATH, NAME)                                                                     \
     {                                                                                              \
-        .verb = API_DELETE, .path = (PATH), .name = (NAME),                                        \
-        .doc = "Delete an empty pool and the permissions on it.", .params = delete_params,         \
-        .access = "perm(/pool/{poolid}, Pool.Allocate)+", .as_root = true, .needs_quorum = true,   \
-        .run = delete_run                                                                          \
+        ACCESS_CHANGE(API_DELETE, PATH, .name = (NAME), .params = delete_params,                   \
+                      .access = "perm(/pool/{poolid}, Pool.Allocate)+",                            \
+                      .doc = "Delete an empty pool and the permissions on it."),                   \
+            .action = "delete pool", .change = remove_pool                                         \
     }
-const ApiMethod api_pools_delete = DELETE_ROW("/pools", "pools_delete");
-static const ApiMethod pools_delete_old = DELETE_ROW("/pools/{poolid}", "pools_delete_old");
+const AccessChangeMethod api_pools_delete = DELETE_ROW("/pools", "pools_delete");
+static const AccessChangeMethod pools_delete_old =
+    DELETE_ROW("/pools/{poolid}", "pools_delete_old");
 
 /* ------------------------------------------------------------------ changing members */
 
@@ -413,23 +397,18 @@ update(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     return true;
 }
 
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    return access_change_run(call, "update pools", update, data, error);
-}
-
 #define UPDATE_ROW(PATH, NAME)                                                                     \
     {                                                                                              \
-        .verb = API_PUT, .path = (PATH), .name = (NAME),                                           \
-        .doc = "Add VMs and storages to a pool or remove them; set its comment.",                  \
-        .params = update_params, .access = "perm(/pool/{poolid}, Pool.Allocate)+",                 \
-        .as_root = true, .needs_quorum = true, .run = update_run                                   \
+        ACCESS_CHANGE(API_PUT, PATH, .name = (NAME), .params = update_params,                      \
+                      .access = "perm(/pool/{poolid}, Pool.Allocate)+",                            \
+                      .doc = "Add VMs and storages to a pool or remove them; set its comment."),   \
+            .action = "update pools", .change = update                                             \
     }
-const ApiMethod api_pools_update = UPDATE_ROW("/pools", "pools_update");
-static const ApiMethod pools_update_old = UPDATE_ROW("/pools/{poolid}", "pools_update_old");
+const AccessChangeMethod api_pools_update = UPDATE_ROW("/pools", "pools_update");
+static const AccessChangeMethod pools_update_old =
+    UPDATE_ROW("/pools/{poolid}", "pools_update_old");
 
-const ApiMethod *const api_pools_methods[] = { &api_pools_list,   &pools_read,
-                                               &api_pools_create, &api_pools_update,
-                                               &pools_update_old, &api_pools_delete,
-                                               &pools_delete_old, NULL };
+const ApiMethod *const api_pools_methods[] = { &api_pools_list,          &pools_read,
+                                               &api_pools_create.method, &api_pools_update.method,
+                                               &pools_update_old.method, &api_pools_delete.method,
+                                               &pools_delete_old.method, NULL };

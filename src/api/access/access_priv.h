@@ -1,16 +1,16 @@
 #pragma once
-#include "access/core/user_cfg.h"
 #include "api/access/methods.h"
 
 /** access_change: reads user.cfg, lets @change work on it, writes it on condition that nobody else
  *  was faster; @change may be called again. */
-typedef bool (*AccessChange)(ApiCall *call, UserCfg *cfg, const void *args, GError **error);
 bool access_change(ApiCall *call, AccessChange change, const void *args, GError **error);
 
-/** access_change_run: access_change() as the whole of a method. Clients recognize a failure by its
- *  prefix, "@action failed: ", which permission and parameter errors do not get. */
-JsonNode *access_change_run(ApiCall *call, const char *action, AccessChange change,
-                            const void *args, GError **error);
+/* The member .method of an AccessChangeMethod. It needs .doc, .params and .access. */
+#define ACCESS_CHANGE(VERB, PATH, ...)                                                             \
+    {                                                                                              \
+        VERB, PATH, .as_root = true, .needs_quorum = true, .run = access_change_run, __VA_ARGS__   \
+    }
+JsonNode *access_change_run(ApiCall *call, const void *args, GError **error);
 
 /** access_login_answer: (transfer full): ticket, CSRF token and capabilities of who has just logged
  * in with @password (nullable), which may be a ticket. */

@@ -155,55 +155,27 @@ group_delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **erro
     return true;
 }
 
-static JsonNode *
-group_create_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "create group", group_create_change, args, error);
-}
-
-static JsonNode *
-group_update_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "update group", group_update_change, args, error);
-}
-
-static JsonNode *
-group_delete_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "delete group", group_delete_change, args, error);
-}
-
-const ApiMethod api_access_group_create = {
-    .verb = API_POST,
-    .path = "/access/groups",
-    .doc = "Create a group.",
-    .params = group_change_params,
-    .access = "perm(/access/groups, Group.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = group_create_run,
+const AccessChangeMethod api_access_group_create = {
+    ACCESS_CHANGE(API_POST, "/access/groups", .params = group_change_params,
+                  .access = "perm(/access/groups, Group.Allocate)", .doc = "Create a group."),
+    .action = "create group",
+    .change = group_create_change,
 };
 
-const ApiMethod api_access_group_update = {
-    .verb = API_PUT,
-    .path = "/access/groups/{groupid}",
-    .doc = "Change a group. Membership is set on each user.",
-    .params = group_change_params,
-    .access = "perm(/access/groups, Group.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = group_update_run,
+const AccessChangeMethod api_access_group_update = {
+    ACCESS_CHANGE(API_PUT, "/access/groups/{groupid}", .params = group_change_params,
+                  .access = "perm(/access/groups, Group.Allocate)",
+                  .doc = "Change a group. Membership is set on each user."),
+    .action = "update group",
+    .change = group_update_change,
 };
 
-const ApiMethod api_access_group_delete = {
-    .verb = API_DELETE,
-    .path = "/access/groups/{groupid}",
-    .doc = "Delete a group and its permissions; its users are kept.",
-    .params = group_params,
-    .access = "perm(/access/groups, Group.Allocate)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = group_delete_run,
+const AccessChangeMethod api_access_group_delete = {
+    ACCESS_CHANGE(API_DELETE, "/access/groups/{groupid}", .params = group_params,
+                  .access = "perm(/access/groups, Group.Allocate)",
+                  .doc = "Delete a group and its permissions; its users are kept."),
+    .action = "delete group",
+    .change = group_delete_change,
 };
 
 /* ------------------------------------------------------------------ roles */
@@ -314,53 +286,24 @@ role_delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error
     return true;
 }
 
-static JsonNode *
-role_create_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "create role", role_create_change, args, error);
-}
-
-static JsonNode *
-role_update_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "update role", role_update_change, args, error);
-}
-
-static JsonNode *
-role_delete_run(ApiCall *call, const void *args, GError **error)
-{
-    return access_change_run(call, "delete role", role_delete_change, args, error);
-}
-
-const ApiMethod api_access_role_create = {
-    .verb = API_POST,
-    .path = "/access/roles",
-    .doc = "Create a role.",
-    .params = role_create_params,
-    .access = "perm(/access, Sys.Modify)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = role_create_run,
+const AccessChangeMethod api_access_role_create = {
+    ACCESS_CHANGE(API_POST, "/access/roles", .params = role_create_params,
+                  .access = "perm(/access, Sys.Modify)", .doc = "Create a role."),
+    .action = "create role",
+    .change = role_create_change,
 };
 
-const ApiMethod api_access_role_update = {
-    .verb = API_PUT,
-    .path = "/access/roles/{roleid}",
-    .doc = "Change the privileges of a role.",
-    .params = role_update_params,
-    .access = "perm(/access, Sys.Modify)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = role_update_run,
+const AccessChangeMethod api_access_role_update = {
+    ACCESS_CHANGE(API_PUT, "/access/roles/{roleid}", .params = role_update_params,
+                  .access = "perm(/access, Sys.Modify)", .doc = "Change the privileges of a role."),
+    .action = "update role",
+    .change = role_update_change,
 };
 
-const ApiMethod api_access_role_delete = {
-    .verb = API_DELETE,
-    .path = "/access/roles/{roleid}",
-    .doc = "Delete a role and its access control entries.",
-    .params = role_params,
-    .access = "perm(/access, Sys.Modify)",
-    .as_root = true,
-    .needs_quorum = true,
-    .run = role_delete_run,
+const AccessChangeMethod api_access_role_delete = {
+    ACCESS_CHANGE(API_DELETE, "/access/roles/{roleid}", .params = role_params,
+                  .access = "perm(/access, Sys.Modify)",
+                  .doc = "Delete a role and its access control entries."),
+    .action = "delete role",
+    .change = role_delete_change,
 };

@@ -1,5 +1,16 @@
 #pragma once
+#include "access/core/user_cfg.h"
 #include "api/section_file.h"
+
+typedef bool (*AccessChange)(ApiCall *call, UserCfg *cfg, const void *args, GError **error);
+
+/* A method that only changes user.cfg. Clients recognize a failure by its prefix,
+ * "@action failed: ", which permission and parameter errors do not get. */
+typedef struct {
+    ApiMethod method;
+    const char *action;
+    AccessChange change;
+} AccessChangeMethod;
 
 /* Logins, users, second factors, roles, permissions. */
 extern const ApiMethod api_access_index;
@@ -34,15 +45,15 @@ extern const ApiMethod api_access_factor_update;
 extern const ApiMethod api_access_factor_delete;
 extern const ApiMethod api_access_unlock;
 extern const ApiMethod api_access_groups;
-extern const ApiMethod api_access_group_create;
+extern const AccessChangeMethod api_access_group_create;
 extern const ApiMethod api_access_group_read;
-extern const ApiMethod api_access_group_update;
-extern const ApiMethod api_access_group_delete;
+extern const AccessChangeMethod api_access_group_update;
+extern const AccessChangeMethod api_access_group_delete;
 extern const ApiMethod api_access_roles;
-extern const ApiMethod api_access_role_create;
+extern const AccessChangeMethod api_access_role_create;
 extern const ApiMethod api_access_role_read;
-extern const ApiMethod api_access_role_update;
-extern const ApiMethod api_access_role_delete;
+extern const AccessChangeMethod api_access_role_update;
+extern const AccessChangeMethod api_access_role_delete;
 extern const ApiMethod api_access_acl;
 extern const ApiMethod api_access_acl_update;
 extern const ApiMethod api_pveum_passwd;

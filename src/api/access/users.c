@@ -37,16 +37,16 @@ access_change(ApiCall *call, AccessChange change, const void *args, GError **err
 }
 
 JsonNode *
-access_change_run(ApiCall *call, const char *action, AccessChange change, const void *args,
-                  GError **error)
+access_change_run(ApiCall *call, const void *args, GError **error)
 {
+    const AccessChangeMethod *row = (const AccessChangeMethod *)call->method;
     g_autoptr(GError) cause = NULL;
 
-    if (access_change(call, change, args, &cause)) {
+    if (access_change(call, row->change, args, &cause)) {
         return q_json_node_null();
     }
     if (cause->code != Q_ERROR_DENIED && q_error_blames(cause) == NULL) {
-        q_prefix_error(&cause, "%s failed: ", action);
+        q_prefix_error(&cause, "%s failed: ", row->action);
     }
     g_propagate_error(error, g_steal_pointer(&cause));
     return NULL;
