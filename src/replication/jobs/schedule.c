@@ -41,9 +41,10 @@ enum {
 };
 
 struct ReplicationSchedule {
-    GPtrArray *running;     /* ReplicationSlot; of the main loop */
-    GPtrArray *waiting;     /* likewise: due at the last look, in order, but there was no room */
-    int workers;            /* likewise */
+    GMutex lock;        /* guards the next three; the main loop takes it when a run ends */
+    GPtrArray *running; /* ReplicationSlot */
+    GPtrArray *waiting; /* likewise: due at the last look, in order, but there was no room */
+    int workers;
     Inspection *inspection; /* of the thread that watches the copies */
     char *warned;           /* the last problems logged for the file; of the scheduler thread */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
@@ -56,7 +57,7 @@ struct ReplicationSchedule {
     VerifySchedule verify;
 };
 
-/* What one look has found; made in a thread, since it waits for files and for cfsd. */
+/* What one look has found. */
 typedef struct {
     ReplicationSchedule *schedule;
     GHashTable *busy;  /* guests that have a run */
@@ -64,15 +65,6 @@ typedef struct {
     GPtrArray *start;  /* ReplicationSlot */
     int workers;
 } Look;
-
-static void
-look_free(Look *look)
-{
-    g_hash_table_unref(look->busy);
-    g_hash_table_unref(look->whole);
-    g_ptr_array_unref(look->start);
-    g_free(look);
-}
 
 static ReplicationSlot *
 slot_new(const char *job, uint32_t vmid, const char *target, bool whole)
@@ -426,10 +418,8 @@ read_jobs(ReplicationSchedule *schedule, CfsClient *cfs)
 }
 
 static void
-look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+find_due_work(Look *look, CfsClient *cfs)
 {
-    Look *look = data;
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-schedd", NULL);
     g_autoptr(GPtrArray) jobs =
         cfs != NULL && cfs_quorate(cfs, NULL) ? read_jobs(look->schedule, cfs) : NULL;
     g_autoptr(GArray) here = jobs != NULL ? guest_list_polled(cfs) : NULL;
@@ -458,7 +448,6 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         job_status_publish(cfs, ours);
         tell_times(cfs, jobs, &turn);
     }
-    g_task_return_boolean(task, TRUE);
 }
 
 /* Beside the jobs: a storage that does not answer may hold this up, and nothing else. */
@@ -524,9 +513,11 @@ on_run_ended(GObject *source, GAsyncResult *result, gpointer data)
         || g_subprocess_get_exit_status(G_SUBPROCESS(source)) != 0) {
         tell_failure(slot->job);
     }
-    g_ptr_array_remove(schedule->running, slot);
     g_object_unref(source);
+    g_mutex_lock(&schedule->lock);
+    g_ptr_array_remove(schedule->running, slot);
     start_waiting(schedule);
+    g_mutex_unlock(&schedule->lock);
 }
 
 static void
@@ -561,48 +552,46 @@ start_waiting(ReplicationSchedule *schedule)
     }
 }
 
-static gboolean on_tick(gpointer data);
-
-static void
-on_looked(GObject *source, GAsyncResult *result, gpointer data)
+static bool
+schedule_jobs(JobRun *run, GError **error)
 {
-    ReplicationSchedule *schedule = data;
-    Look *look = g_task_get_task_data(G_TASK(result));
+    ReplicationSchedule *schedule = run->data;
+    g_autoptr(GHashTable) busy = g_hash_table_new(NULL, NULL);
+    g_autoptr(GHashTable) whole = g_hash_table_new(NULL, NULL);
+    Look look = { schedule, busy, whole, g_ptr_array_new_with_free_func(slot_free) };
 
+    g_mutex_lock(&schedule->lock);
+    g_ptr_array_set_size(schedule->waiting, 0); /* the look finds them again, and none twice */
+    for (guint i = 0; i < schedule->running->len; i++) {
+        const ReplicationSlot *slot = schedule->running->pdata[i];
+        g_hash_table_add(busy, GUINT_TO_POINTER(slot->vmid));
+    }
+    g_mutex_unlock(&schedule->lock);
+    find_due_work(&look, run->cfs);
+    g_mutex_lock(&schedule->lock);
     for (guint i = 0; i < schedule->running->len; i++) {
         ReplicationSlot *slot = schedule->running->pdata[i];
 
-        if (g_hash_table_contains(look->whole, GUINT_TO_POINTER(slot->vmid))) {
+        if (g_hash_table_contains(whole, GUINT_TO_POINTER(slot->vmid))) {
             replication_make_room(schedule->running, slot);
         }
     }
-    g_ptr_array_unref(schedule->waiting);
-    schedule->waiting = g_ptr_array_ref(look->start);
-    schedule->workers = look->workers;
+    g_ptr_array_extend_and_steal(schedule->waiting, look.start);
+    schedule->workers = look.workers;
     start_waiting(schedule);
-    g_timeout_add(TICK_MS, on_tick, schedule);
+    g_mutex_unlock(&schedule->lock);
+    run->again_ms = TICK_MS;
+    return true;
 }
 
-static gboolean
-on_tick(gpointer data)
-{
-    ReplicationSchedule *schedule = data;
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_looked, schedule);
-    Look *look = g_new0(Look, 1);
-
-    g_ptr_array_set_size(schedule->waiting, 0); /* the look finds them again, and none twice */
-    look->schedule = schedule;
-    look->start = g_ptr_array_new_with_free_func(slot_free);
-    look->busy = g_hash_table_new(NULL, NULL);
-    look->whole = g_hash_table_new(NULL, NULL);
-    for (guint i = 0; i < schedule->running->len; i++) {
-        const ReplicationSlot *slot = schedule->running->pdata[i];
-        g_hash_table_add(look->busy, GUINT_TO_POINTER(slot->vmid));
-    }
-    g_task_set_task_data(task, look, (GDestroyNotify)look_free);
-    g_task_run_in_thread(task, look_in_thread);
-    return G_SOURCE_REMOVE;
-}
+/* It also runs without quorum or quorate-cfsd, to empty the list of waiting runs. */
+static const JobRow schedule_job = {
+    .name = "replication",
+    .run = schedule_jobs,
+    .needs = JOB_NEEDS_NOTHING,
+    .interval_ms = TICK_MS,
+    .deadline_ms = 3600 * 1000,
+};
 
 ReplicationSchedule *
 replication_schedule_new(Runner *runner)
@@ -616,7 +605,7 @@ replication_schedule_new(Runner *runner)
     schedule->house_ms = q_clock_mono_ms(); /* the first look after a while */
     schedule->inspection = inspection_new();
     sync_schedule_listen();
-    on_tick(schedule);
+    runner_wake(runner_add(runner, &schedule_job, schedule), 0);
     runner_wake(runner_add(runner, &watch_job, schedule), 0);
     return schedule;
 }
