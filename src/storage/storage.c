@@ -35,17 +35,16 @@ storage_blame(GError **error, const char *id)
     return q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
 }
 
-static const StoragePlugin *const plugins[] = {
-    &storage_dir,         &storage_btrfs, &storage_nfs,     &storage_iscsi,
-    &storage_iscsidirect, &storage_lvm,   &storage_lvmthin, &storage_zfspool,
-    &storage_rbd,         &storage_cifs,  &storage_cephfs,  &storage_restic
-};
+static const StoragePlugin *const plugins[] = { &storage_dir,     &storage_btrfs, &storage_nfs,
+                                                &storage_iscsi,   &storage_lvm,   &storage_lvmthin,
+                                                &storage_zfspool, &storage_rbd,   &storage_cifs,
+                                                &storage_cephfs,  &storage_restic };
 
 const StoragePlugin *
 storage_plugin_find(const char *type)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(plugins); i++) {
-        if (strcmp(plugins[i]->type, type) == 0) {
+        if (q_is_word_of(plugins[i]->type, type)) {
             return plugins[i];
         }
     }

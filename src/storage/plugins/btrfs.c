@@ -161,12 +161,8 @@ btrfs_stat(const QSection *section, const char *name, GError **error)
         }
         return NULL;
     }
-    StorageVolume *volume = g_new0(StorageVolume, 1);
-    volume->volid = g_strdup_printf("%s:%s", q_section_id(section), name);
-    volume->content = g_strdup("images");
-    volume->format = g_strdup("raw");
-    volume->vmid = subvolume.parsed.vmid;
-    volume->size_bytes = info.st_size;
+    StorageVolume *volume =
+        storage_raw_volume(section, NULL, name, subvolume.parsed.vmid, info.st_size);
     volume->used_bytes = (uint64_t)info.st_blocks * 512;
     volume->ctime_s = info.st_ctime;
     return volume;

@@ -296,12 +296,9 @@ name_of(const QSection *section, int lun, GError **error)
 static StorageVolume *
 new_volume(const QSection *section, const char *name, uint64_t size_bytes)
 {
-    StorageVolume *volume = g_new0(StorageVolume, 1);
+    StorageVolume *volume = storage_raw_volume(section, NULL, name, 0, size_bytes);
 
-    volume->volid = g_strdup_printf("%s:%s", q_section_id(section), name);
-    volume->content = g_strdup("images");
-    volume->format = g_strdup("raw");
-    volume->size_bytes = volume->used_bytes = size_bytes;
+    volume->used_bytes = size_bytes;
     return volume;
 }
 
@@ -405,18 +402,7 @@ iscsi_list(const QSection *section, const char *content, uint32_t vmid, GPtrArra
 
 /* clang-format off */
 const StoragePlugin storage_iscsi = {
-    .type = "iscsi",
-    .activate = iscsi_activate,
-    .status = iscsi_status,
-    .list = iscsi_list,
-    .path = iscsi_path,
-    .stat = iscsi_stat,
-    .names = iscsi_names,
-    .open = iscsi_open,
-};
-
-const StoragePlugin storage_iscsidirect = {
-    .type = "iscsidirect",
+    .type = "iscsi iscsidirect",
     .activate = iscsi_activate,
     .status = iscsi_status,
     .list = iscsi_list,

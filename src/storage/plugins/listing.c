@@ -3,6 +3,22 @@
 #include "storage/plugins/plugin.h"
 
 StorageVolume *
+storage_raw_volume(const QSection *section, const char *base, const char *name, uint32_t vmid,
+                   uint64_t size_bytes)
+{
+    StorageVolume *volume = g_new0(StorageVolume, 1);
+
+    volume->parent = g_strdup(base);
+    volume->volid = base != NULL ? g_strdup_printf("%s:%s/%s", q_section_id(section), base, name)
+                                 : g_strdup_printf("%s:%s", q_section_id(section), name);
+    volume->content = g_strdup("images");
+    volume->format = g_strdup("raw");
+    volume->vmid = vmid;
+    volume->size_bytes = size_bytes;
+    return volume;
+}
+
+StorageVolume *
 storage_find_in_list(const QSection *section, StorageList list, const char *name, GError **error)
 {
     g_autofree char *volid = g_strdup_printf("%s:%s", q_section_id(section), name);

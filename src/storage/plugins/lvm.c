@@ -579,38 +579,25 @@ lvm_names(const QSection *section, const char *name, GPtrArray *names)
     g_ptr_array_add(names, g_strconcat("/dev/mapper/", mapping, NULL));
 }
 
+#define LVM_METHODS                                                                                \
+    .activate_pool = lvm_activate, .status = lvm_status, .list = lvm_list, .path = lvm_path,       \
+    .stat = lvm_stat, .names = lvm_names, .open = lvm_open, .used_names = used_names,              \
+    .free = lvm_free, .rename = lvm_rename
+
 /* clang-format off */
 const StoragePlugin storage_lvm = {
     .type = "lvm",
-    .activate_pool = lvm_activate,
-    .status = lvm_status,
-    .list = lvm_list,
-    .path = lvm_path,
-    .stat = lvm_stat,
-    .names = lvm_names,
-    .open = lvm_open,
+    LVM_METHODS,
     .close = lvm_close,
-    .used_names = used_names,
-    .reserve = lvm_reserve,
+    .reserve = lvm_reserve, /* lvm_space_grow() resizes */
     .wipe = lvm_wipe,
-    .free = lvm_free,
-    .rename = lvm_rename, /* lvm_space_grow() resizes */
 };
 
 const StoragePlugin storage_lvmthin = {
     .type = "lvmthin",
-    .activate_pool = lvm_activate,
-    .status = lvm_status,
-    .list = lvm_list,
-    .path = lvm_path,
-    .stat = lvm_stat,
-    .names = lvm_names,
-    .open = lvm_open,
-    .used_names = used_names,
+    LVM_METHODS,
     .reserve = thin_reserve,
-    .free = lvm_free,
     .resize = thin_resize,
-    .rename = lvm_rename,
     .snapshots = lvm_snapshots,
     .snapshot = lvm_snapshot,
     .snapshot_remove = lvm_snapshot_remove,

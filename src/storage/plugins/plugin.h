@@ -33,7 +33,7 @@ typedef struct {
  * A new type is one file with such a table, its row in storage.c and its entry in core/type.c.
  */
 typedef struct StoragePlugin {
-    const char *type;
+    const char *type; /* or several, separated by blanks */
 
     /** attach: of file types: makes the directory reachable and creates nothing in it, so that its
      *  mark can be checked before activate(). */
@@ -148,7 +148,11 @@ typedef struct StoragePlugin {
 } StoragePlugin;
 
 extern const StoragePlugin storage_dir, storage_btrfs, storage_nfs, storage_cifs, storage_cephfs,
-    storage_iscsi, storage_iscsidirect, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;
+    storage_iscsi, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;
+
+/** storage_raw_volume: (transfer full): a raw image. @base: (nullable): of a linked clone */
+StorageVolume *storage_raw_volume(const QSection *section, const char *base, const char *name,
+                                  uint32_t vmid, uint64_t size_bytes);
 
 /** storage_find_in_list: stat() where a listing says all: the volume @name out of @list. */
 typedef bool (*StorageList)(const QSection *section, const char *content, uint32_t vmid,

@@ -217,18 +217,9 @@ describe(const QSection *section, const BlockName *name, JsonObject *row)
 {
     JsonObject *parent = q_json_object(row, "parent");
     const char *base = parent != NULL ? q_json_string(parent, "image", "") : "";
-    StorageVolume *volume = g_new0(StorageVolume, 1);
 
-    volume->parent = g_str_has_prefix(base, "base-") ? g_strdup(base) : NULL;
-    volume->volid =
-        volume->parent != NULL
-            ? g_strdup_printf("%s:%s/%s", q_section_id(section), volume->parent, name->name)
-            : g_strdup_printf("%s:%s", q_section_id(section), name->name);
-    volume->content = g_strdup("images");
-    volume->format = g_strdup("raw");
-    volume->vmid = name->vmid;
-    volume->size_bytes = q_json_int(row, "size", 0);
-    return volume;
+    return storage_raw_volume(section, g_str_has_prefix(base, "base-") ? base : NULL, name->name,
+                              name->vmid, q_json_int(row, "size", 0));
 }
 
 /* The result of `rbd @verb @what [@option]`, a list. */

@@ -14,7 +14,7 @@ find_changes(StorageSet *set, const char *volid, const char *base, const char *s
     const StoragePlugin *plugin = storage_plugin(storage);
     if (plugin->changes == NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "storage type '%s' does not record them",
-                           plugin->type);
+                           q_section_type(storage_section(storage)));
     }
     return storage_activate(storage, error)
            && plugin->changes(storage_section(storage), volume_id_name(id), base, snapshot, changes,

@@ -205,18 +205,11 @@ base_of(const QSection *section, const char *origin)
 static StorageVolume *
 describe(const QSection *section, const BlockName *name, GHashTable *values)
 {
-    StorageVolume *volume = g_new0(StorageVolume, 1);
+    g_autofree char *base = base_of(section, g_hash_table_lookup(values, "origin"));
+    StorageVolume *volume =
+        storage_raw_volume(section, base, name->name, name->vmid, zfs_number(values, "volsize"));
     struct stat info;
 
-    volume->parent = base_of(section, g_hash_table_lookup(values, "origin"));
-    volume->volid =
-        volume->parent != NULL
-            ? g_strdup_printf("%s:%s/%s", q_section_id(section), volume->parent, name->name)
-            : g_strdup_printf("%s:%s", q_section_id(section), name->name);
-    volume->content = g_strdup("images");
-    volume->format = g_strdup("raw");
-    volume->vmid = name->vmid;
-    volume->size_bytes = zfs_number(values, "volsize");
     volume->used_bytes = zfs_number(values, "used");
     volume->reserved_bytes = zfs_number(values, "usedbyrefreservation");
     volume->ctime_s = zfs_number(values, "creation");
