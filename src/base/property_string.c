@@ -1,5 +1,6 @@
 #include "base/property_string.h"
 #include <string.h>
+#include "base/property_check.h"
 #include "base/regex_cache.h"
 #include "base/sorted.h"
 
@@ -124,12 +125,12 @@ check_bounds(const QPropertyRow *row, double number, GError **error)
         return true;
     }
     if (number < row->min) {
-        return q_set_error(error, Q_ERROR_INVALID, "%s: value must have a minimum value of %.15g",
-                           row->name, row->min);
+        return q_set_error(error, Q_ERROR_INVALID, "value must have a minimum value of %.15g",
+                           row->min);
     }
     return row->max == 0 || number <= row->max
-           || q_set_error(error, Q_ERROR_INVALID, "%s: value must have a maximum value of %.15g",
-                          row->name, row->max);
+           || q_set_error(error, Q_ERROR_INVALID, "value must have a maximum value of %.15g",
+                          row->max);
 }
 
 static bool
@@ -145,29 +146,28 @@ check_type(const QPropertyRow *row, const char *text, char **canonical, double *
     switch (row->type) {
     case Q_PROPERTY_BOOL:
         if (!q_parse_bool(text, &yes)) {
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "%s: type check ('boolean') failed - got '%s'", row->name, text);
+            return q_set_error(error, Q_ERROR_INVALID, "type check ('boolean') failed - got '%s'",
+                               text);
         }
         *canonical = g_strdup(yes ? "1" : "0");
         return true;
     case Q_PROPERTY_INT:
         if (!g_ascii_string_to_signed(text, 10, G_MININT64, G_MAXINT64, &integer, NULL)) {
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "%s: type check ('integer') failed - got '%s'", row->name, text);
+            return q_set_error(error, Q_ERROR_INVALID, "type check ('integer') failed - got '%s'",
+                               text);
         }
         *number = integer;
         return true;
     case Q_PROPERTY_NUMBER:
         *number = g_ascii_strtod(text, &end);
         return (end != text && *end == '\0' && strpbrk(text, "xXnN") == NULL)
-               || q_set_error(error, Q_ERROR_INVALID, "%s: type check ('number') failed - got '%s'",
-                              row->name, text);
+               || q_set_error(error, Q_ERROR_INVALID, "type check ('number') failed - got '%s'",
+                              text);
     case Q_PROPERTY_SIZE:
         if (!q_parse_size(text, &bytes)) {
-            return q_set_error(
-                error, Q_ERROR_INVALID,
-                "%s: '%s' is not a size: expected digits and an optional K, M, G or T", row->name,
-                text);
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "'%s' is not a size: expected digits and an optional K, M, G or T",
+                               text);
         }
         *canonical = q_size_text(bytes);
         return true;
@@ -183,26 +183,24 @@ check_in_full(const QPropertyRow *row, const char *text, double number, GError *
         g_auto(GStrv) words = g_strsplit(row->words, " ", -1);
         g_autofree char *list = g_strjoinv(", ", words);
         return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: value '%s' does not have a value in the enumeration '%s'",
-                           row->name, text, list);
+                           "value '%s' does not have a value in the enumeration '%s'", text, list);
     }
     if (row->pattern != NULL && !q_matches(row->pattern, text)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: value does not match the regex pattern: '%s'%s%s%s", row->name,
-                           text, row->doc != NULL ? " (" : "", row->doc != NULL ? row->doc : "",
+                           "value does not match the regex pattern: '%s'%s%s%s", text,
+                           row->doc != NULL ? " (" : "", row->doc != NULL ? row->doc : "",
                            row->doc != NULL ? ")" : "");
     }
     if (row->max_length > 0 && strlen(text) > (size_t)row->max_length) {
-        return q_set_error(error, Q_ERROR_INVALID, "%s: value may only be %d characters long",
-                           row->name, row->max_length);
+        return q_set_error(error, Q_ERROR_INVALID, "value may only be %d characters long",
+                           row->max_length);
     }
     return (row->type != Q_PROPERTY_INT && row->type != Q_PROPERTY_NUMBER)
            || check_bounds(row, number, error);
 }
 
-/* The value as it is kept; %NULL if it is not allowed. */
-static char *
-check_value(const QPropertyRow *row, const char *text, QPropertyCheck check, GError **error)
+char *
+q_property_check(const QPropertyRow *row, const char *text, QPropertyCheck check, GError **error)
 {
     char *canonical = NULL;
     double number = 0;
@@ -218,6 +216,17 @@ check_value(const QPropertyRow *row, const char *text, QPropertyCheck check, GEr
 }
 
 /* ------------------------------------------------------------------ parsing */
+
+static char *
+check_value(const QPropertyRow *row, const char *text, QPropertyCheck check, GError **error)
+{
+    char *value = q_property_check(row, text, check, error);
+
+    if (value == NULL) {
+        q_prefix_error(error, "%s: ", row->name);
+    }
+    return value;
+}
 
 static bool
 keep(QPropertyString *string, const char *name, char *value, const char *said, GError **error)

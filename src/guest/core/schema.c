@@ -1,5 +1,6 @@
 #include "guest/core/schema.h"
 #include <string.h>
+#include "base/property_check.h"
 
 #define ROOT_ONLY NULL
 #define OS_TYPES "other wxp w2k w2k3 w2k8 wvista win7 win8 win10 win11 l24 l26 solaris"
@@ -157,54 +158,6 @@ guest_key_find(const char *name, int *index)
 
 /* ------------------------------------------------------------------ checking */
 
-static char *
-check_number(const GuestKey *key, const char *value, QPropertyCheck check, GError **error)
-{
-    bool integer = key->type == GUEST_INT;
-    gint64 whole = 0;
-    char *end = NULL;
-    double number = g_ascii_strtod(value, &end);
-
-    if (integer ? !g_ascii_string_to_signed(value, 10, G_MININT64, G_MAXINT64, &whole, NULL)
-                : (end == value || *end != '\0' || strpbrk(value, "xXnN") != NULL)) {
-        q_set_error(error, Q_ERROR_INVALID, "type check ('%s') failed - got '%s'",
-                    integer ? "integer" : "number", value);
-        return NULL;
-    }
-    if (check == Q_PROPERTY_STRICT && (key->min != 0 || key->max != 0)) {
-        if (number < key->min) {
-            q_set_error(error, Q_ERROR_INVALID, "value must have a minimum value of %g", key->min);
-            return NULL;
-        }
-        if (number > key->max) {
-            q_set_error(error, Q_ERROR_INVALID, "value must have a maximum value of %.0f",
-                        key->max);
-            return NULL;
-        }
-    }
-    return integer ? g_strdup_printf("%" G_GINT64_FORMAT, whole) : g_strdup(value);
-}
-
-static bool
-check_text(const GuestKey *key, const char *value, GError **error)
-{
-    if (key->words != NULL && !q_is_word_of(key->words, value)) {
-        g_auto(GStrv) words = g_strsplit(key->words, " ", -1);
-        g_autofree char *list = g_strjoinv(", ", words);
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "value '%s' does not have a value in the enumeration '%s'", value, list);
-    }
-    if (key->pattern != NULL && !q_matches(key->pattern, value)) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "value does not match the regex pattern: '%s' (%s)", value, key->doc);
-    }
-    if (key->max_length > 0 && g_utf8_strlen(value, -1) > key->max_length) {
-        return q_set_error(error, Q_ERROR_INVALID, "value may only be %d characters long",
-                           key->max_length);
-    }
-    return true;
-}
-
 /* Options that only some kinds of drives have. */
 static bool
 check_bus(const QPropertyString *drive, const char *bus, GError **error)
@@ -322,35 +275,37 @@ check_properties(const GuestKey *key, const QPropertyString *string, QPropertyCh
 char *
 guest_key_check(const GuestKey *key, const char *value, QPropertyCheck check, GError **error)
 {
-    bool yes;
+    static const QPropertyType types[GUEST_PROPERTIES + 1] = { [GUEST_BOOL] = Q_PROPERTY_BOOL,
+                                                               [GUEST_INT] = Q_PROPERTY_INT,
+                                                               [GUEST_NUMBER] = Q_PROPERTY_NUMBER,
+                                                               [GUEST_STRING] = Q_PROPERTY_STRING,
+                                                               [GUEST_PROPERTIES] =
+                                                                   Q_PROPERTY_STRING };
+    const QPropertyRow row = { key->name,           types[key->type],
+                               .words = key->words, .pattern = key->pattern,
+                               .min = key->min,     .max = key->max,
+                               .doc = key->doc };
 
-    switch (key->type) {
-    case GUEST_BOOL:
-        if (!q_parse_bool(value, &yes)) {
-            q_set_error(error, Q_ERROR_INVALID, "type check ('boolean') failed - got '%s'", value);
-            return NULL;
-        }
-        return g_strdup(yes ? "1" : "0");
-    case GUEST_INT:
-    case GUEST_NUMBER:
-        return check_number(key, value, check, error);
-    case GUEST_PROPERTIES: {
+    if (key->type == GUEST_PROPERTIES) {
         g_autoptr(QPropertyString) string =
             q_property_string_parse(key->properties, value, check, error);
 
-        if (string == NULL) {
+        if (string == NULL || !check_properties(key, string, check, error)) {
             return NULL;
         }
-        if (!check_properties(key, string, check, error)
-            || (check == Q_PROPERTY_STRICT && !check_text(key, value, error))) {
-            return NULL;
-        }
-        return g_strdup(value);
     }
-    default:
-        if (check == Q_PROPERTY_STRICT && !check_text(key, value, error)) {
-            return NULL;
-        }
-        return g_strdup(value);
+    g_autofree char *checked = q_property_check(&row, value, check, error);
+    if (checked == NULL) {
+        return NULL;
     }
+    /* A row would count bytes. */
+    if (check == Q_PROPERTY_STRICT && key->max_length > 0
+        && g_utf8_strlen(value, -1) > key->max_length) {
+        q_set_error(error, Q_ERROR_INVALID, "value may only be %d characters long",
+                    key->max_length);
+        return NULL;
+    }
+    return key->type == GUEST_INT
+               ? g_strdup_printf("%" G_GINT64_FORMAT, g_ascii_strtoll(value, NULL, 10))
+               : g_steal_pointer(&checked);
 }
