@@ -125,7 +125,8 @@ open_file(ApiSection *s, ApiSectionHook begin, GError **error)
         return false;
     }
     s->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, s->text, -1);
-    s->config = (file->parse != nullptr ? file->parse : q_section_config_parse)(s->text);
+    s->config = (file->parse != nullptr ? file->parse : q_section_config_parse)(
+        file->has_own_syntax ? "" : s->text);
     s->txn = cfs_txn_new();
     cfs_txn_if_version(s->txn, file->path, version);
     return true;
@@ -344,6 +345,9 @@ check_target(ApiSection *s, GError **error)
     g_autofree char *digest = given != nullptr ? g_ascii_strdown(given, -1) : nullptr;
     const ApiSectionFile *file = s->file;
 
+    if (file->has_own_syntax) {
+        return api_check_digest(digest, s->digest, error);
+    }
     if (s->is_new) {
         return q_section_config_find(s->config, s->id) == nullptr
                || (file->blames_id

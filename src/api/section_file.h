@@ -50,6 +50,7 @@ struct ApiSectionFile {
     bool checks_digest_first;     /* a deleted section is a conflict, if the request has a digest */
     bool hides_unknown_keys;      /* in responses */
     bool invalid_is_on;           /* how a response shows a boolean that cannot be read */
+    bool has_own_syntax; /* hooks find, list and check its entries in .text; it has no sections */
 
     /* All hooks are nullable. */
     ApiSectionHook begin; /* before the file is read, but not for a list; checks rights */

@@ -1,8 +1,8 @@
 #include "api/ha/fence_devices.h"
 #include <string.h>
+#include "api/section_file.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
-#include "cfs/client/queries.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/fencing/fence_edit.h"
 #include "ops/ha/fence.h"
@@ -14,36 +14,6 @@ typedef struct {
     char *name, *agent, *digest, *node, *target;
     char **options, **delete, **nodes;
 } DeviceArgs;
-
-typedef struct {
-    CfsClient *cfs;
-    char *text, *digest;
-    uint64_t version;
-    GPtrArray *entries; /* HaFenceEntry */
-} FenceFile;
-
-static void
-fence_file_clear(FenceFile *file)
-{
-    g_free(file->text);
-    g_free(file->digest);
-    g_clear_pointer(&file->entries, g_ptr_array_unref);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(FenceFile, fence_file_clear)
-
-static bool
-read_file(ApiCall *call, FenceFile *file, GError **error)
-{
-    file->cfs = api_cfs(call, error);
-    file->text =
-        file->cfs != NULL ? cfs_read_or_empty(file->cfs, FENCE_FILE, &file->version, error) : NULL;
-    if (file->text == NULL) {
-        return false;
-    }
-    file->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, file->text, -1);
-    file->entries = ha_fence_entries(file->text);
-    return true;
-}
 
 /* ------------------------------------------------------------------ reading */
 
@@ -91,20 +61,16 @@ connection_json(const HaFenceEntry *entry, const GPtrArray *connection, const Ha
     return row;
 }
 
-static JsonNode *
-list_run(ApiCall *call, const void *data, GError **error)
+static bool
+list_devices(const ApiSection *s, JsonArray *rows, GError **error)
 {
-    g_auto(FenceFile) file = { 0 };
-
-    if (!read_file(call, &file, error)) {
-        return NULL;
-    }
-    g_autofree char *status = cfs_read(file.cfs, FENCE_STATUS, NULL, NULL, NULL);
-    g_autoptr(HaFenceConfig) config = ha_fence_parse(file.text);
+    g_autoptr(GPtrArray) entries = ha_fence_entries(s->text);
+    g_autofree char *status = cfs_read(s->cfs, FENCE_STATUS, NULL, NULL, NULL);
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(s->text);
     g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status);
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; i < file.entries->len; i++) {
-        const HaFenceEntry *entry = file.entries->pdata[i];
+
+    for (guint i = 0; i < entries->len; i++) {
+        const HaFenceEntry *entry = entries->pdata[i];
         JsonObject *row = q_json_with_string("name", entry->name);
         JsonArray *nodes = json_array_new();
 
@@ -117,19 +83,19 @@ list_run(ApiCall *call, const void *data, GError **error)
                                       strchr(entry->agent, '=') == NULL ? entry->agent : "");
         json_object_set_array_member(row, "nodes", nodes);
         /* The digest would let an auditor test guesses of a password. */
-        if (api_is_root(call)) {
+        if (api_is_root(s->call)) {
             put_options(row, entry);
-            json_object_set_string_member(row, "digest", file.digest);
+            json_object_set_string_member(row, "digest", s->digest);
         }
         json_array_add_object_element(rows, row);
     }
-    return q_json_node_array(rows);
+    return true;
 }
 
 /* ------------------------------------------------------------------ changing */
 
 static bool
-check_nodes(const FenceFile *file, char **plugs, GError **error)
+check_nodes(CfsClient *cfs, char **plugs, GError **error)
 {
     g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
@@ -139,7 +105,7 @@ check_nodes(const FenceFile *file, char **plugs, GError **error)
         if (!q_matches("[^=]+(=[^[:cntrl:]]+)?", *plug)) {
             return api_blame(error, "nodes", "expected NODE or NODE=PLUG");
         }
-        if (!ha_check_node(file->cfs, "nodes", node, false, error)) {
+        if (!ha_check_node(cfs, "nodes", node, false, error)) {
             return false;
         }
         if (!g_hash_table_add(seen, g_strdup(node))) {
@@ -150,9 +116,11 @@ check_nodes(const FenceFile *file, char **plugs, GError **error)
 }
 
 static bool
-change_entry(const FenceFile *file, const DeviceArgs *args, HaFenceEntry *entry, GError **error)
+change_entry(const ApiSection *s, HaFenceEntry *entry, GError **error)
 {
-    if (!check_nodes(file, args->nodes, error)) {
+    const DeviceArgs *args = s->args;
+
+    if (!check_nodes(s->cfs, args->nodes, error)) {
         return false;
     }
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
@@ -172,75 +140,46 @@ change_entry(const FenceFile *file, const DeviceArgs *args, HaFenceEntry *entry,
     return true;
 }
 
-/* @entry: (nullable): NULL removes the device @name */
-static JsonNode *
-write_entry(const FenceFile *file, const char *name, const HaFenceEntry *entry, GError **error)
+/* @entry: (nullable): NULL removes the device */
+static bool
+write_entry(ApiSection *s, const HaFenceEntry *entry, GError **error)
 {
-    g_autofree char *text = ha_fence_replace(file->text, name, entry);
+    g_autofree char *text = ha_fence_replace(s->text, s->id, entry);
 
-    cfs_try_mkdir(file->cfs, "ha");
-    return cfs_write(file->cfs, FENCE_FILE, text, file->version, error) ? q_json_node_null() : NULL;
+    return api_section_commit_text(s, text, error);
 }
 
-static JsonNode *
-create_run(ApiCall *call, const void *data, GError **error)
+static bool
+add_device(ApiSection *s, GError **error)
 {
-    const DeviceArgs *args = data;
-    g_auto(FenceFile) file = { 0 };
-    g_autoptr(HaFenceEntry) entry = ha_fence_entry_new(args->name, args->agent);
+    const DeviceArgs *args = s->args;
+    g_autoptr(GPtrArray) entries = ha_fence_entries(s->text);
+    g_autoptr(HaFenceEntry) entry = ha_fence_entry_new(s->id, args->agent);
     g_autofree char *program = g_find_program_in_path(args->agent);
 
-    if (!read_file(call, &file, error)) {
-        return NULL;
-    }
-    if (ha_fence_entry_find(file.entries, args->name) != NULL) {
-        api_blame(error, "name", "fence device '%s' already exists", args->name);
-        return NULL;
+    if (ha_fence_entry_find(entries, s->id) != NULL) {
+        return api_blame(error, "name", "fence device '%s' already exists", s->id);
     }
     if (program == NULL) {
-        api_blame(error, "agent", "'%s' is not installed on %s: install the package fence-agents",
-                  args->agent, call->node);
-        return NULL;
+        return api_blame(error, "agent",
+                         "'%s' is not installed on %s: install the package fence-agents",
+                         args->agent, s->call->node);
     }
-    return change_entry(&file, args, entry, error) ? write_entry(&file, args->name, entry, error)
-                                                   : NULL;
+    return change_entry(s, entry, error) && write_entry(s, entry, error);
 }
 
-/* (nullable): borrowed from @file */
-static HaFenceEntry *
-read_entry(ApiCall *call, const DeviceArgs *args, FenceFile *file, GError **error)
+static bool
+change_or_erase_device(ApiSection *s, GError **error)
 {
-    if (!read_file(call, file, error) || !api_check_digest(args->digest, file->digest, error)) {
-        return NULL;
-    }
-    HaFenceEntry *entry = ha_fence_entry_find(file->entries, args->name);
+    g_autoptr(GPtrArray) entries = ha_fence_entries(s->text);
+    HaFenceEntry *entry = ha_fence_entry_find(entries, s->id);
+
     if (entry == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "fence device '%s' does not exist", args->name);
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "fence device '%s' does not exist", s->id);
     }
-    return entry;
-}
-
-static JsonNode *
-update_run(ApiCall *call, const void *data, GError **error)
-{
-    const DeviceArgs *args = data;
-    g_auto(FenceFile) file = { 0 };
-    HaFenceEntry *entry = read_entry(call, args, &file, error);
-
-    return entry != NULL && change_entry(&file, args, entry, error)
-               ? write_entry(&file, args->name, entry, error)
-               : NULL;
-}
-
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
-{
-    const DeviceArgs *args = data;
-    g_auto(FenceFile) file = { 0 };
-
-    return read_entry(call, args, &file, error) != NULL
-               ? write_entry(&file, args->name, NULL, error)
-               : NULL;
+    return s->call->method->verb == API_DELETE
+               ? write_entry(s, NULL, error)
+               : change_entry(s, entry, error) && write_entry(s, entry, error);
 }
 
 /* ------------------------------------------------------------------ on a node */
@@ -315,16 +254,25 @@ static const ApiColumn columns[] = {
 };
 
 /* Only root: options such as password_script make an agent run commands as root. */
-#define CHANGES .access = "root", .as_root = true, .needs_quorum = true, .again = true
+static const ApiSectionFile devices = {
+    API_SECTION_LIST(DEVICES, .doc = "List the fence devices, and whether each is tested for its nodes.",
+        .columns = columns, .access = "perm(/, Sys.Audit)", .as_root = true),
+    API_SECTION_CREATE(DEVICES, .doc = "Add a fence device. It is used only after its test.",
+        .params = create_params, .access = "root"),
+    API_SECTION_UPDATE(DEVICES "/{name}", .doc = "Change a fence device. A changed device needs a new test.",
+        .params = update_params, .access = "root"),
+    API_SECTION_DELETE(DEVICES "/{name}", .doc = "Remove a fence device.", .params = delete_params, .access = "root"),
+    .path = FENCE_FILE,
+    .id = "name",
+    .has_own_syntax = true,
+    .finish_list = list_devices,
+    .add = add_device,
+    .change = change_or_erase_device,
+    .erase = change_or_erase_device,
+};
+
 const ApiMethod *const api_ha_fence_device_methods[] = {
-    &(const ApiMethod){ .verb = API_GET, .path = DEVICES, .doc = "List the fence devices, and whether each is tested for its nodes.",
-        .returns = API_ROWS, .columns = columns, .access = "perm(/, Sys.Audit)", .as_root = true, .run = list_run },
-    &(const ApiMethod){ .verb = API_POST, .path = DEVICES, .doc = "Add a fence device. It is used only after its test.",
-        .params = create_params, CHANGES, .run = create_run },
-    &(const ApiMethod){ .verb = API_PUT, .path = DEVICES "/{name}", .doc = "Change a fence device. A changed device needs a new test.",
-        .params = update_params, CHANGES, .run = update_run },
-    &(const ApiMethod){ .verb = API_DELETE, .path = DEVICES "/{name}", .doc = "Remove a fence device.",
-        .params = delete_params, CHANGES, .run = delete_run },
+    &devices.list, &devices.create, &devices.update, &devices.remove,
     &(const ApiMethod){ .verb = API_GET, .path = "/nodes/{node}/ha/fence-agents", .doc = "List the fence agents that are installed on a node.",
         .params = agents_params, .returns = API_STRINGS, .access = "perm(/, Sys.Audit)", .on_node = "node", .as_root = true, .run = agents_run },
     &(const ApiMethod){ .verb = API_POST, .path = "/nodes/{node}/ha/fence-test",
