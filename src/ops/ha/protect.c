@@ -9,6 +9,7 @@
 #include "ha/crm_socket.h"
 #include "ha/protect_plan.h"
 #include "ops/ha/files.h"
+#include "ops/ha/recover.h"
 #include "ops/ha/protect_room.h"
 #include "replication/core/plan.h"
 #include "replication/state/files.h"
@@ -463,6 +464,17 @@ knows_replicas(const HaConfig *config, const ProtectPlan *plan)
     return true;
 }
 
+/* By the file, because the CRM's snapshot may not have it yet. */
+static bool
+is_resource(Ops *ops, uint32_t vmid)
+{
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    CfsClient *cfs = ops_cfs(ops, NULL);
+    g_autofree char *state = cfs != NULL ? ha_requested_state(cfs, sid) : NULL;
+
+    return state != NULL && !g_str_equal(state, "ignored");
+}
+
 static bool
 await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GError **error)
 {
@@ -493,7 +505,7 @@ await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GErro
         if (config != NULL && config->run != NULL && config->run->migrating) {
             wait = q_wait_begin(VERDICT_WAIT_MS, POLL_MS);
         }
-        if (config == NULL || config->unmanaged || !q_wait_pause(&wait, NULL)) {
+        if (!is_resource(ops, options->vmid) || !q_wait_pause(&wait, NULL)) {
             return check_problems(verdict, error);
         }
     }
