@@ -5,7 +5,6 @@
 #include "backup/identity.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
-#include "backup/weakness.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
@@ -17,6 +16,8 @@ age_free(gpointer data)
     BackupAge *age = data;
 
     g_free(age->node);
+    g_ptr_array_unref(age->targets);
+    g_clear_pointer(&age->options, g_hash_table_unref);
     g_free(age->overdue_job);
     g_free(age->weakness);
     g_free(age->storage);
@@ -39,17 +40,6 @@ created_s(CfsClient *cfs, const BackupGuest *guest)
     return file != NULL ? guest_created_s(guest_config_main(file->config)) : 0;
 }
 
-static bool
-writes_to_shared(CfsClient *cfs, GHashTable *options)
-{
-    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
-    const char *id = backup_options_storage(options, defaults);
-    g_autofree char *text = cfs_read(cfs, "storage.cfg", NULL, NULL, NULL);
-    g_autoptr(StorageConfig) storages = storage_config_parse(text);
-
-    return backup_storage_is_shared(storages, id);
-}
-
 /* @ages: in the order of @guests */
 static bool
 mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *ages,
@@ -62,7 +52,7 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
     BackupJobClock clock = { .next = next_time,
                              .data = (char *)schedule,
                              .now_s = q_clock_wall_s() };
-    bool is_shared = writes_to_shared(cfs, options);
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
 
     for (guint i = 0; state != NULL && i < guests->len; i++) {
         const BackupGuest *guest = guests->pdata[i];
@@ -73,12 +63,17 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
             continue;
         }
         age->is_selected = true;
-        age->leaves_node = age->leaves_node || is_shared;
+        g_ptr_array_add(age->targets, g_strdup(backup_options_storage(options, defaults)));
+        age->options = age->options ?: g_hash_table_ref(options);
         if (age->overdue_job != NULL || !backup_is_overdue(&vm, state, &clock)) {
             continue;
         }
         vm.created_s = vm.last_s == 0 ? created_s(cfs, guest) : 0; /* costs a read */
-        age->overdue_job = backup_is_overdue(&vm, state, &clock) ? g_strdup(id) : NULL;
+        if (backup_is_overdue(&vm, state, &clock)) {
+            age->overdue_job = g_strdup(id);
+            g_hash_table_unref(age->options);
+            age->options = g_hash_table_ref(options);
+        }
     }
     return state != NULL;
 }
@@ -119,6 +114,7 @@ backup_ages(CfsClient *cfs, GError **error)
         BackupAge age = { guest->vmid, g_strdup(guest->node),
                           successes != NULL ? q_json_int(successes, id, 0) : 0 };
 
+        age.targets = g_ptr_array_new_with_free_func(g_free);
         age.weakness = weak != NULL ? g_strdup(q_json_string(weak, id, NULL)) : NULL;
         read_place(places, id, &age);
         g_ptr_array_add(ages, g_memdup2(&age, sizeof age));
@@ -174,10 +170,9 @@ backup_lack_text(CfsClient *cfs, uint32_t vmid)
         return g_strdup_printf("VM %u has no recent backup: see the last result of job '%s'", vmid,
                                age->overdue_job);
     }
-    return g_strdup_printf(
-        "VM %u has no backup, and HA does not protect against deleted or "
-        "damaged data. %s: vzdump %u",
-        vmid, age->is_selected ? "Wait for its job, or run" : "Add it to a job, or run", vmid);
+    return g_strdup_printf("VM %u has no backup, and HA does not protect against deleted or "
+                           "damaged data. For the command that makes one, run: pvecm verdict",
+                           vmid);
 }
 
 /* Returns: (transfer full) (element-type StorageVolume) */

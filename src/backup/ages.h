@@ -9,7 +9,8 @@ typedef struct {
     char *node;
     int64_t last_s;         /* 0: it has no backup */
     bool is_selected;       /* by an enabled job */
-    bool leaves_node;       /* such a job writes to a shared storage */
+    GPtrArray *targets;     /* of each such job: its storage, or NULL for a directory */
+    GHashTable *options;    /* (nullable): of the overdue job, or else of the first such job */
     char *overdue_job;      /* (nullable): an enabled job that should have made a newer backup */
     char *weakness;         /* (nullable): each of its backups has had one; that of the last */
     int64_t made_s;         /* of the last success; later than @last_s if that backup is missing */

@@ -12,6 +12,7 @@
 #include "backup/restic/site.h"
 #include "backup/task_note.h"
 #include "backup/weakness.h"
+#include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
 #include "guest/device/hook_script.h"
 #include "storage/plugins/plugin.h"
@@ -31,6 +32,7 @@ enum {
     RECORD_WAIT_MS = 120000, /* for quorum, to record a result */
     RETRY_US = 200 * 1000,
     PROTECTED_STANDARD = 5,
+    SAME_STORAGE_CLUSTER_VERSION = 6, /* from which all nodes know that weakness */
 };
 
 typedef struct {
@@ -299,11 +301,15 @@ record_success(const Run *run, const BackupResult *result, GError **error)
     g_autofree char *text = cfs_read(run->cfs, "storage.cfg", NULL, NULL, NULL);
     g_autoptr(StorageConfig) storages = storage_config_parse(text);
     const char *storage = backup_option(run->options, "storage");
-    bool is_shared = backup_storage_is_shared(storages, storage);
+    g_autoptr(GuestFile) file = guest_file_read(run->cfs, NULL, result->vmid, NULL);
+    const char *weakness = backup_weakness(file != NULL ? file->config : NULL, storages, storage);
 
-    return backup_record_new(run->cfs, result->vmid, result->started_s,
-                             backup_weakness(run->cfs, storages, NULL, result->vmid, is_shared),
-                             storage, result->path, error);
+    if (g_strcmp0(weakness, BACKUP_ON_SAME_STORAGE) == 0
+        && !cluster_version_at_least(run->cfs, SAME_STORAGE_CLUSTER_VERSION)) {
+        weakness = NULL;
+    }
+    return backup_record_new(run->cfs, result->vmid, result->started_s, weakness, storage,
+                             result->path, error);
 }
 
 static const BackupResult *

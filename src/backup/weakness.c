@@ -2,7 +2,6 @@
 #include <string.h>
 #include "backup/vm_config.h"
 #include "base/network_fs.h"
-#include "guest/config/file.h"
 #include "storage/files/folder.h"
 #include "storage/restic/store.h"
 
@@ -39,26 +38,28 @@ backup_storage_is_shared(const StorageConfig *storages, const char *id)
 }
 
 const char *
-backup_weakness(CfsClient *cfs, const StorageConfig *storages, const char *node, uint32_t vmid,
-                bool is_shared)
+backup_weakness(const GuestConfig *config, const StorageConfig *storages, const char *target)
 {
-    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
     g_autoptr(GPtrArray) volumes =
-        file != NULL ? backup_volumes(guest_config_main(file->config)) : g_ptr_array_new();
-    bool has_disk = false, includes_disk = false, includes_local = false;
+        config != NULL ? backup_volumes(guest_config_main(config)) : g_ptr_array_new();
+    bool has_disk = false, includes_disk = false, includes_local = false, is_beside = false;
 
     for (guint i = 0; i < volumes->len; i++) {
         const BackupVolume *volume = volumes->pdata[i];
         g_autofree char *id = g_strndup(volume->volume, strcspn(volume->volume, ":"));
 
-        if (!q_is_word_of("efidisk0 tpmstate0", volume->key)) {
-            has_disk = true;
-            includes_disk = includes_disk || volume->included;
-            includes_local =
-                includes_local || (volume->included && !backup_storage_is_shared(storages, id));
+        if (q_is_word_of("efidisk0 tpmstate0", volume->key)) {
+            continue;
+        }
+        has_disk = true;
+        if (volume->included) {
+            includes_disk = true;
+            includes_local = includes_local || !backup_storage_is_shared(storages, id);
+            is_beside = is_beside || g_strcmp0(id, target) == 0;
         }
     }
-    return has_disk && !includes_disk     ? BACKUP_WITHOUT_DISKS
-           : includes_local && !is_shared ? BACKUP_ON_SAME_NODE
-                                          : NULL;
+    return has_disk && !includes_disk                                      ? BACKUP_WITHOUT_DISKS
+           : includes_local && !backup_storage_is_shared(storages, target) ? BACKUP_ON_SAME_NODE
+           : is_beside                                                     ? BACKUP_ON_SAME_STORAGE
+                                                                           : NULL;
 }

@@ -42,7 +42,7 @@ def objections(verdict, account):
     named = {finding.get("vmid") for finding in verdict["findings"] if finding["kind"] not in STANDING}
     for vmid, node in account.runs_on.items():
         vm = evidence.get(vmid, {})
-        if (vm.get("node") if vm.get("status") == "running" else None) != node:
+        if (vm.get("node") if vm.get("status") in ("running", "paused") else None) != node:
             yield f"VM {vmid} runs on {node}, but its evidence is: {vm.get('status')} on {vm.get('node')}"
         if vmid in account.down and vmid not in named:
             yield f"VM {vmid} is down, and no finding names it"

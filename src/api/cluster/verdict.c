@@ -153,7 +153,7 @@ static const ApiColumn evidence_columns[] = {
     { "vmid",      API_INTEGER, .doc = "The VM." },
     { "name",      API_STRING,  .optional = true, .doc = "Its name." },
     { "node",      API_STRING,  .doc = "Its node." },
-    { "status",    API_STRING,  .doc = "running, stopped, unknown, or down if it should run or has stopped without a request." },
+    { "status",    API_STRING,  .doc = "running, paused, stopped, unknown, or down if it should run or has stopped without a request." },
     { "confirmed", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "When that was last confirmed." },
     { "restart",   API_ANY,     .optional = true, .doc = "If its node failed now: the node that would restart it, and the loss of writes in seconds." },
     { "replicas",  API_ANY,     .doc = "Each has job, node, usable, and the times of its data (time) and its last passed verification (verified)." },

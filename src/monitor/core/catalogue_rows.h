@@ -100,6 +100,8 @@ ROW(VM_SUSPENDED, "vm-suspended", FAULT, "VM {vmid} is suspended on node '{node}
 ROW(VM_PAUSED, "vm-paused", FAULT, PAUSED, "Check its console, then reset or restart it.", .alert = PAUSED_ALERT(nullptr))
 ROW(VM_PAUSED_FOR_IO, "vm-paused/io-error", FAULT, PAUSED,
     "Free space on its storage, or repair the storage. The VM then resumes within a minute.", .alert = PAUSED_ALERT(nullptr))
+ROW(VM_PAUSED_BY_SIGNAL, "vm-paused/signal", FAULT, PAUSED, .command = "kill -CONT $(cat /run/qemu-server/{vmid}.pid)", "{node}",
+    .alert = PAUSED_ALERT(nullptr))
 ROW(VM_PAUSED_CORRUPT, "vm-paused/corrupt", FAULT, PAUSED, CORRUPT_DISK_REMEDY, .alert = PAUSED_ALERT("corrupt-disk={drive}"))
 ROW(VM_PAUSED_FOR_FAULT, "vm-paused/disk-fault", FAULT, PAUSED, "Do as the message says.", .alert = PAUSED_ALERT("{name}=1 remedy={remedy}"))
 ROW(DISK_CORRUPT, "disk-corrupt", FAULT, "VM {vmid} on node '{node}' cannot use its disk {drive}: QEMU has marked the image as corrupt",
@@ -217,21 +219,22 @@ ROW(DIVERGED_EXPORTED, "diverged-data/exported", WARNING,
 
 /* ------------------------------------------------------------------ backups */
 
-#define NEEDS_STORAGE "[{?storage}|Add a storage with the content type backup.]"
 #define RUN_JOB "pvesh create /cluster/backup/{shell job}/run"
-#define BACK_UP "pvesh create /nodes/{node}/vzdump --vmid {commas vmid} --storage {storage}"
+/* The storage or directory is that of the VM's job. Without both, the job and the command use the node's default. */
+#define BACK_UP "pvesh create /nodes/{node}/vzdump --vmid {commas vmid}[ --storage {storage}| --dumpdir {shell file}] --prune-backups keep-all=1"
 #define OVERDUE_ALERT { "backup-age", "backup/{vmid}/", "The backup of VM {vmid} is no longer overdue", 0, "job-id={job}" }
 #define NO_BACKUP "VM {vmid} has no backup[: its last one on storage {name} is missing or damaged|, although a job selects it]"
 #define OF_ITS_BACKUP .identity = "", .flags = ALLOWS_UPDATE
 #define DAMAGED "VM {vmid} has damaged backups: [{reason}|repository '{name}' on storage '{storage}' has failed a check]"
 
 ROW(NO_BACKUP_JOB, "no-backup-job", WARNING, "VM {vmid} is not backed up: no backup job selects it",
-    "{cause=no-storage}Backups need a storage outside the nodes. The command adds an NFS share; a storage of the type cifs or restic also works.",
+    "{cause=no-storage}Backups need a storage outside the nodes that does not have the VM's disks. "
+    "The command adds an NFS share; a storage of the type cifs or restic also works.",
     "[{cause=no-storage}pvesm add nfs {storage} --server ADDRESS --export PATH --content backup && ]"
     "pvesh create /cluster/backup --id {job} --vmid {commas vmid} --schedule daily --storage {storage} --prune-backups {shell subject}"
     "[ --config-dir {file}] && " RUN_JOB "[{cause=restic} && pvesm verify {storage}]",
     .check = "backup", OF_ITS_BACKUP)
-ROW(NO_BACKUP, "no-backup", WARNING, NO_BACKUP, NEEDS_STORAGE, BACK_UP, .check = "backup", OF_ITS_BACKUP)
+ROW(NO_BACKUP, "no-backup", WARNING, NO_BACKUP, .command = BACK_UP, .check = "backup", OF_ITS_BACKUP)
 ROW(NO_BACKUP_OVERDUE, "no-backup/overdue", WARNING, NO_BACKUP,
     "For the job's last result, run: pvesh get /cluster/backup/{shell job}", BACK_UP, .check = "backup", OF_ITS_BACKUP, .alert = OVERDUE_ALERT)
 ROW(BACKUP_OVERDUE, "backup-overdue", WARNING, "VM {vmid} has missed a backup: its last one is {age} old",
@@ -239,16 +242,19 @@ ROW(BACKUP_OVERDUE, "backup-overdue", WARNING, "VM {vmid} has missed a backup: i
 ROW(BACKUP_JOB_FAILED, "backup-job-failed", WARNING,
     "Backup job '{job}' [{cause=copy}could not copy a backup to its second storage|{cause=verification}could not verify a backup|"
     "{cause=rehearsal}could not rehearse a restore|{cause=retention}could not delete old backups|has failed] in its last run[: {reason}]",
-    "Remove the cause, which the log of its task names.", RUN_JOB, .identity = "job cause", .flags = ALLOWS_UPDATE)
+    "Remove the cause, which the log of its task names. The command runs the job, whose retention deletes old backups as in each run.",
+    RUN_JOB, .identity = "job cause", .flags = ALLOWS_UPDATE)
 ROW(BACKUP_UNCONFIRMED, "backup-unconfirmed", WARNING, "The last backup of VM {vmid} may be gone: no node has seen it for {age}",
-    "[Check that storage {storage} is online, or make a new backup.|It is not on a known storage. Give its job a storage, and run the job.]",
-    BACK_UP " --prune-backups keep-all=1", OF_ITS_BACKUP)
+    "[Check that storage {name} is online, or make a new backup.|It is not on a known storage. Give its job a storage, and run the job.]",
+    "{?name}" BACK_UP, OF_ITS_BACKUP)
 ROW(BACKUP_STORAGE_DISABLED, "backup-storage-disabled", WARNING, "The last backup of VM {vmid} cannot be checked: storage {storage} is disabled",
     .command = "pvesm set {storage} --disable 0", OF_ITS_BACKUP)
 ROW(BACKUP_WITHOUT_DISKS, "backup-without-disks", WARNING, "The backups of VM {vmid} contain no disk",
     "[{cause=job}Remove backup=0 from a disk, and run its backup job.|Run its backup job, or wait for it.]", OF_ITS_BACKUP)
 ROW(BACKUP_ON_SAME_NODE, "backup-on-same-node", WARNING, "VM {vmid} is backed up only to the node that has its disks",
     "[{cause=job}Give its backup job a shared storage, such as NFS, and run it.|Run its backup job, or wait for it.]", OF_ITS_BACKUP)
+ROW(BACKUP_ON_SAME_STORAGE, "backup-on-same-storage", WARNING, "VM {vmid} is backed up only to a storage that has its disks",
+    "[{cause=job}Give its backup job a storage on another server, and run it.|Run its backup job, or wait for it.]", OF_ITS_BACKUP)
 /* A new backup completes earlier ones, so it comes first. It must not apply a retention. */
 ROW(BACKUP_DAMAGED, "backup-damaged", WARNING, DAMAGED, "The command deletes only the backups that stay damaged.",
     "[pvesh create /nodes/{target}/vzdump --vmid {vmid} --storage {storage} --prune-backups keep-all=1 && ]"
@@ -274,6 +280,7 @@ ROW(CONFIG_BACKUP_FAILED, "config-backup", WARNING, "Backup job '{job}': {reason
 
 /* ------------------------------------------------------------------ notifications */
 
+#define TEST_TARGET "pvesh create /cluster/notifications/targets/{name}/test"
 #define ADD_MATCHER "pvesh create /cluster/notifications/matchers --name faults-to-{name} --target {name} --match-severity warning,error"
 
 ROW(NO_NOTIFICATION, "no-notification", WARNING, "No notification target has ever worked, so a fault would go unnoticed",
@@ -285,8 +292,9 @@ ROW(NO_FENCE_NOTIFICATION, "no-fence-notification", WARNING,
 ROW(ALERTS_UNDELIVERED, "alerts-undelivered", WARNING,
     "A fault could go unnoticed: no matcher always sends errors of these types to a working target: {subject}",
     "[{?name}|First repair a target and test it: see the notifications guide.]", ADD_MATCHER, .flags = ALLOWS_UPDATE)
-ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification target '{name}' failed", "Fix it, then test it.",
-    "pvesh create /cluster/notifications/targets/{name}/test")
+ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification target '{name}' failed", "Fix it, then test it.", TEST_TARGET)
+ROW(TARGET_CHANGED, "notification/changed", WARNING, "Notification target '{name}' has not been tested since its settings or recipients changed",
+    .command = TEST_TARGET, .flags = ALLOWS_UPDATE)
 
 /* ------------------------------------------------------------------ the conditions of a node */
 

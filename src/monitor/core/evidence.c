@@ -152,8 +152,8 @@ judge_backup(const Judge *judge, const VmEvidence *vm)
         return;
     }
     if (unseen_s > BACKUP_SEEN_WITHIN_S && !is_explained(judge, &backup_not_seen, vm, nullptr)) {
-        ADD(FINDING_BACKUP_UNCONFIRMED, .node = vm->node, .storage = backup->storage,
-            .age_s = unseen_s);
+        ADD(FINDING_BACKUP_UNCONFIRMED, .node = vm->node, .name = backup->storage,
+            .storage = backup->job_storage, .file = backup->job_directory, .age_s = unseen_s);
     }
     if (backup->can_verify && backup->verified_s == 0
         && !is_explained(judge, &backup_unproven, vm, nullptr)) {
@@ -213,7 +213,8 @@ evidence_json(const VmEvidence *vm)
 
     q_json_set_optional(object, "name", vm->name);
     json_object_set_string_member(object, "node", vm->node);
-    json_object_set_string_member(object, "status", statuses[vm->status]);
+    json_object_set_string_member(object, "status",
+                                  vm->is_paused ? "paused" : statuses[vm->status]);
     q_json_set_nonzero(object, "confirmed", vm->status_s);
     if (vm->restart_node != nullptr) {
         JsonObject *restart = q_json_with_string("node", vm->restart_node);

@@ -14,7 +14,7 @@ typedef enum : uint8_t {
 } VmStatus;
 
 constexpr int64_t REPLICA_VERIFIED_WITHIN_S = 21 * 24 * 3600; /* three weekly turns */
-constexpr int64_t BACKUP_SEEN_WITHIN_S = 2 * 24 * 3600;       /* eight audits */
+constexpr int64_t BACKUP_SEEN_WITHIN_S = 2 * 24 * 3600;
 
 typedef struct {
     const char *job, *node;
@@ -31,6 +31,7 @@ typedef struct {
     int64_t verified_s; /* when its repository last passed a verification */
     bool can_verify;    /* a VMA archive cannot: only a restore checks its content */
     bool is_exempt;     /* the temporary VM of a rehearsal */
+    const char *job_storage, *job_directory; /* (nullable): as the VM's job names them */
 } BackupEvidence;
 
 typedef struct {
@@ -40,6 +41,7 @@ typedef struct {
 
     VmStatus status;
     int64_t status_s; /* when its node, or for an offline one the quorum, last confirmed it */
+    bool is_paused;   /* for VM_STATUS_RUNNING: its QEMU exists, but does not execute the guest */
     /* For VM_STATUS_DOWN outside HA: */
     const char *down_node, *down_cause;
     bool is_node_offline;

@@ -79,6 +79,7 @@ read_status(const Reader *reader, const ViewSample *sample, VmEvidence *vm)
     vm->is_node_offline = !monitor_is_online(cluster, vm->node);
     if (run != nullptr && !run->dead && monitor_is_online(cluster, run->node)) {
         vm->status = VM_STATUS_RUNNING;
+        vm->is_paused = sample->halt != nullptr;
         vm->status_s = confirmed_s(reader, run->node);
     } else if (reader->has_records) {
         vm->status = VM_STATUS_STOPPED;
@@ -190,6 +191,10 @@ read_backup(const Reader *reader, VmEvidence *vm)
     vm->backup.is_exempt = backups != nullptr && age == nullptr;
     if (age == nullptr || age->last_s == 0) {
         return;
+    }
+    if (age->options != nullptr) {
+        vm->backup.job_storage = g_hash_table_lookup(age->options, "storage");
+        vm->backup.job_directory = g_hash_table_lookup(age->options, "dumpdir");
     }
     vm->backup.time_s = age->last_s;
     vm->backup.seen_s = age->place != nullptr ? q_json_int(age->place, BACKUP_PLACE_SEEN, 0) : 0;

@@ -8,6 +8,8 @@ test('backup-config', executable('test-backup-config', 'test_config.c', kwargs: 
   suite: 'unit', env: test_env, protocol: 'tap')
 test('backup-config-job', executable('test-backup-config-job', 'test_config_job.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
+test('backup-weakness', executable('test-backup-weakness', 'test_weakness.c', kwargs: test_build, dependencies: backup_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')
 test('backup-restic-writer', executable('test-backup-restic-writer', 'test_restic_writer.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
 test('backup-restic-reader', executable('test-backup-restic-reader', 'test_restic_reader.c', kwargs: test_build, dependencies: backup_dep),

@@ -169,7 +169,8 @@ test_groups(void)
         findings,
         "VMs 101-103 and 107: for vmid in 100 103 101 102 107; do ha-manager protect $vmid; done\n"
         "VMs 101-103 and 107: pvesh create /nodes/n2/vzdump --vmid 100,101,107 --storage "
-        "nas && pvesh create /nodes/n1/vzdump --vmid 103,102 --storage nas\n"
+        "nas --prune-backups keep-all=1 && pvesh create /nodes/n1/vzdump --vmid 103,102 --storage "
+        "nas --prune-backups keep-all=1\n"
         "VMs 101-103: for vmid in 100 103 101 102; do qm set $vmid --delete confine; done\n"
         "-: qm set 107 --delete confine\n"
         "n2: ha-manager watchdog-test n1\n"

@@ -101,6 +101,30 @@ test_status(void)
 }
 
 static void
+test_paused(void)
+{
+    VmEvidence paused = good_vm();
+
+    paused.is_paused = true;
+    g_autoptr(JsonObject) shown = evidence_json(&paused);
+    g_assert_cmpstr(q_json_string(shown, "status", ""), ==, "paused");
+    EXPECT("vm-unprotected:not-ha", vm.is_paused = true, vm.ha_state = nullptr);
+}
+
+static void
+test_new_backup_goes_where_the_job_writes(void)
+{
+    g_autoptr(JsonArray) findings = json_array_new();
+    VmEvidence vm = good_vm();
+
+    vm.backup = (BackupEvidence){ "usb", NOW_S - 3 * DAY_S, .job_storage = "vault" };
+    evidence_add_findings(findings, &vm, 1, false, NOW_S);
+    g_assert_cmpstr(
+        q_json_string(json_array_get_object_element(findings, 0), "command", ""), ==,
+        "pvesh create /nodes/node1/vzdump --vmid 100 --storage vault --prune-backups keep-all=1");
+}
+
+static void
 test_ages(void)
 {
     EXPECT("replica-unverified", replica.verified_s = 0);
@@ -142,5 +166,7 @@ main(int argc, char **argv)
     g_test_add_func("/evidence/status", test_status);
     g_test_add_func("/evidence/ages", test_ages);
     g_test_add_func("/evidence/groups", test_groups);
+    g_test_add_func("/evidence/paused", test_paused);
+    g_test_add_func("/evidence/new-backup", test_new_backup_goes_where_the_job_writes);
     return g_test_run();
 }

@@ -13,7 +13,7 @@ const POLL_MS = 30_000;
 interface Evidence {
     time: number;
     node: string;
-    status: 'running' | 'stopped' | 'down' | 'unknown';
+    status: 'running' | 'paused' | 'stopped' | 'down' | 'unknown';
     confirmed?: number;
     restart?: { node: string; loss?: number };
     replicas: { job: string; node: string; usable: number; time?: number; verified?: number }[];
@@ -27,12 +27,12 @@ const ageAt = (vm: Evidence, at: number) => duration(Math.max(1, vm.time - at));
 function status(vm: Evidence) {
     if (vm.status === 'down') return <State of="error" text={t('It should run, but is down.')} />;
     if (vm.status === 'unknown' || !vm.confirmed) return <Lacking text={t('No node confirms whether it runs.')} />;
-    if (vm.status === 'stopped') return <State of="stopped" />;
+    if (vm.status !== 'running') return <State of={vm.status} />;
     return <Good text={t('It ran on {node} {age} ago.', { node: vm.node, age: ageAt(vm, vm.confirmed) })} />;
 }
 
 function restart({ status: now, restart: plan }: Evidence) {
-    if (now !== 'running') return undefined;
+    if (now !== 'running' && now !== 'paused') return undefined;
     if (!plan) return <Lacking text={t('No node would restart it.')} />;
     const { node, loss } = plan;
     if (loss === undefined) return <Lacking text={t('It restarts on {node}, with an unknown loss.', { node })} />;

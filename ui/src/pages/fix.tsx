@@ -42,8 +42,11 @@ function actionOf(finding: Finding): Action | undefined {
             return { text: t('Add a link'), run: () => addLink(reloadVerdict), off: rootOnly() };
         case 'watchdog-untested':
             return { text: t('Test the watchdog'), run: () => testWatchdog(node!), off: rootOnly() };
-        case 'no-backup-job':
-            return { text: t('Add a backup job'), run: () => addBackupJob(backupSelection(vmids)) };
+        case 'no-backup-job': {
+            const advised: Values = cause !== 'no-storage' && finding.storage ? { storage: finding.storage } : {};
+            const values = { ...backupSelection(vmids), ...advised };
+            return { text: t('Add a backup job'), run: () => addBackupJob(values) };
+        }
         case 'no-config-backup': {
             const values = { selection: 'none', 'config-dir': '/var/backups', 'keep-daily': '14' };
             return { text: t('Add a backup job'), run: () => addBackupJob(values), off: rootOnly() };

@@ -26,7 +26,6 @@ const WITNESS = 'Erhöhen Sie die Toleranz, oder verwenden Sie einen näheren Wi
 const QUORUM =
     'Starten Sie die fehlenden Knoten, oder fügen Sie einen Knoten oder einen Witness hinzu: pvecm qdevice setup';
 const JOB_STATUS = 'Prüfen Sie den Auftrag auf dem Knoten der VM: pvesr status';
-const NEEDS_STORAGE = '[{?storage}|Fügen Sie einen Speicher mit dem Inhaltstyp backup hinzu.]';
 const NO_BACKUP =
     'VM {vmid} hat keine Sicherung[: Ihre letzte auf dem Speicher {name} fehlt oder ist beschädigt|' +
     ', obwohl ein Auftrag sie auswählt]';
@@ -168,6 +167,7 @@ export const deFindings: Record<string, Wording> = {
         PAUSED,
         'Schaffen Sie Platz auf ihrem Speicher, oder reparieren Sie ihn. Die VM läuft dann innerhalb einer Minute weiter.',
     ],
+    'vm-paused/signal': [PAUSED],
     'vm-paused/corrupt': [PAUSED, CORRUPT_DISK],
     'vm-paused/disk-fault': [PAUSED, AS_MESSAGE],
     'disk-corrupt': [
@@ -301,9 +301,9 @@ export const deFindings: Record<string, Wording> = {
     /* Backups. */
     'no-backup-job': [
         'VM {vmid} wird nicht gesichert: Kein Sicherungsauftrag erfasst sie',
-        '{cause=no-storage}Sicherungen brauchen einen Speicher außerhalb der Knoten. Der Befehl fügt eine NFS-Freigabe hinzu; ein Speicher vom Typ cifs oder restic geht auch.',
+        '{cause=no-storage}Sicherungen brauchen einen Speicher außerhalb der Knoten, auf dem die Platten der VM nicht liegen. Der Befehl fügt eine NFS-Freigabe hinzu; ein Speicher vom Typ cifs oder restic geht auch.',
     ],
-    'no-backup': [NO_BACKUP, NEEDS_STORAGE],
+    'no-backup': [NO_BACKUP],
     'no-backup/overdue': [NO_BACKUP, LAST_RESULT],
     'backup-overdue': ['VM {vmid} hat eine Sicherung verpasst: Ihre letzte ist {age} alt', LAST_RESULT],
     'backup-job-failed': [
@@ -311,11 +311,11 @@ export const deFindings: Record<string, Wording> = {
             '{cause=verification}konnte im letzten Lauf eine Sicherung nicht prüfen|' +
             '{cause=rehearsal}konnte im letzten Lauf eine Wiederherstellung nicht proben|' +
             '{cause=retention}konnte im letzten Lauf alte Sicherungen nicht löschen|ist im letzten Lauf fehlgeschlagen][: {reason}]',
-        'Beheben Sie die Ursache, die das Protokoll seiner Aufgabe nennt.',
+        'Beheben Sie die Ursache, die das Protokoll seiner Aufgabe nennt. Der Befehl startet den Auftrag, dessen Aufbewahrungsregel wie in jedem Lauf alte Sicherungen löscht.',
     ],
     'backup-unconfirmed': [
         'Die letzte Sicherung von VM {vmid} fehlt vielleicht: Kein Knoten hat sie seit {age} gesehen',
-        '[Prüfen Sie, ob der Speicher {storage} online ist, oder erstellen Sie eine neue Sicherung.|' +
+        '[Prüfen Sie, ob der Speicher {name} online ist, oder erstellen Sie eine neue Sicherung.|' +
             'Sie liegt auf keinem bekannten Speicher. Geben Sie ihrem Auftrag einen Speicher, und starten Sie ihn.]',
     ],
     'backup-storage-disabled': [
@@ -328,6 +328,10 @@ export const deFindings: Record<string, Wording> = {
     'backup-on-same-node': [
         'VM {vmid} wird nur auf den Knoten gesichert, auf dem ihre Platten liegen',
         `[{cause=job}Geben Sie ihrem Sicherungsauftrag einen gemeinsamen Speicher wie NFS, und führen Sie ihn aus.|${RUN_BACKUP}]`,
+    ],
+    'backup-on-same-storage': [
+        'VM {vmid} wird nur auf einen Speicher gesichert, auf dem ihre Platten liegen',
+        `[{cause=job}Geben Sie ihrem Sicherungsauftrag einen Speicher auf einem anderen Server, und führen Sie ihn aus.|${RUN_BACKUP}]`,
     ],
     'backup-damaged': [DAMAGED, 'Der Befehl löscht nur die Sicherungen, die beschädigt bleiben.'],
     'backup-damaged/protected': [
@@ -375,6 +379,9 @@ export const deFindings: Record<string, Wording> = {
     notification: [
         "Die letzte Zustellung an das Benachrichtigungsziel '{name}' ist fehlgeschlagen",
         'Reparieren Sie es, und testen Sie es dann.',
+    ],
+    'notification/changed': [
+        "Das Benachrichtigungsziel '{name}' wurde seit der Änderung seiner Einstellungen oder Empfänger nicht getestet",
     ],
 
     /* The conditions of a node. */

@@ -5,6 +5,7 @@
 #include "base/property_string.h"
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
+#include "guest/config/file.h"
 #include "monitor/checks/table.h"
 #include "storage/restic/store.h"
 
@@ -15,47 +16,60 @@
 constexpr int OWNERS_CLUSTER_VERSION = 6; /* from which a job prunes only its own backups */
 
 static bool
-takes_backups(const QSection *storage)
+has_content(const QSection *storage, const char *wanted)
 {
     g_auto(GStrv) content = storage_section_content(storage);
 
-    return !storage_section_is_disabled(storage) && !q_section_get_bool(storage, "read-only", false)
-           && g_strv_contains((const char *const *)content, "backup");
+    return g_strv_contains((const char *const *)content, wanted);
 }
 
-static int
-node_count(const Survey *survey, const QSection *storage)
+static bool
+takes_backups(const QSection *storage)
 {
-    int count = 0;
-
-    MONITOR_EACH_NODE (survey->cluster, node) {
-        count += storage_section_is_on(storage, node->name);
-    }
-    return count;
+    return !storage_section_is_disabled(storage) && !q_section_get_bool(storage, "read-only", false)
+           && has_content(storage, "backup");
 }
 
-/* Returns: (nullable): a storage for the VM's backups. The shared one with the most nodes comes
- * first, so that all VMs get the same. */
+/* A shared storage comes first: that with the most nodes, then one that takes no disks. So all VMs
+ * get the same, if they can. */
+static int
+rank_of(Survey *survey, const QSection *storage)
+{
+    int rank = !has_content(storage, "images");
+
+    if (!backup_storage_is_shared(survey_storages(survey), q_section_id(storage))) {
+        return 0;
+    }
+    MONITOR_EACH_NODE (survey->cluster, node) {
+        rank += storage_section_is_on(storage, node->name) ? 2 : 0;
+    }
+    return rank;
+}
+
+/* Returns: (nullable): the best storage for the VM's backups to which check_quality() would not
+ * object */
 static const QSection *
 advised_storage(Survey *survey, const BackupAge *backup)
 {
     const StorageConfig *config = survey_storages(survey);
     g_autoptr(GPtrArray) ids = storage_config_ids(config);
-    const QSection *shared = nullptr, *local = nullptr;
+    g_autoptr(GuestFile) file = guest_file_read(survey->cfs, backup->node, backup->vmid, nullptr);
+    const QSection *best = nullptr;
 
     for (guint i = 0; i < ids->len; i++) {
         const QSection *storage = storage_config_find(config, ids->pdata[i], nullptr);
 
-        if (!takes_backups(storage) || !storage_section_is_on(storage, backup->node)) {
+        if (!takes_backups(storage) || !storage_section_is_on(storage, backup->node)
+            || (best != nullptr && rank_of(survey, storage) <= rank_of(survey, best))) {
             continue;
         }
-        if (!backup_storage_is_shared(config, ids->pdata[i])) {
-            local = local ?: storage;
-        } else if (shared == nullptr || node_count(survey, storage) > node_count(survey, shared)) {
-            shared = storage;
+        const char *weakness =
+            backup_weakness(file ? file->config : nullptr, config, ids->pdata[i]);
+        if (weakness == nullptr || g_str_equal(weakness, BACKUP_WITHOUT_DISKS)) {
+            best = storage;
         }
     }
-    return shared ?: local;
+    return best;
 }
 
 static bool
@@ -78,51 +92,39 @@ find_config_job(const QSectionConfig *config)
     return nullptr;
 }
 
-/* check_quality() would object to a job for the best storage that the VM has. */
-static bool
-lacks_storage(Survey *survey, const BackupAge *backup)
-{
-    const StorageConfig *config = survey_storages(survey);
-    const QSection *storage = advised_storage(survey, backup);
-
-    if (storage == nullptr || backup_storage_is_shared(config, q_section_id(storage))) {
-        return storage == nullptr;
-    }
-    const char *weakness = backup_weakness(survey->cfs, config, backup->node, backup->vmid, false);
-    return g_strcmp0(weakness, BACKUP_ON_SAME_NODE) == 0;
-}
-
-/* Advises one job for all of @backups. A job prunes the backups that carry its ID, so the ID must
- * not be that of an earlier job: it has the version of jobs.cfg, which only rises. */
+/* Advises one job for each storage that @backups need. A job prunes the backups that carry its ID,
+ * so the ID must not be that of an earlier job: it has the version of jobs.cfg, which only rises.
+ */
 static void
-advise_job(Survey *survey, const GPtrArray *backups)
+advise_jobs(Survey *survey, const GPtrArray *backups)
 {
     uint64_t version = 0;
     g_autofree char *text = cfs_read_or_empty(survey->cfs, BACKUP_JOBS_FILE, &version, nullptr);
     g_autoptr(QSectionConfig) config = q_section_config_parse(text ?: "");
-    g_autofree char *id = g_strdup_printf("daily-%" PRIu64, version);
     const char *config_dir = find_config_job(config) == nullptr ? ADVISED_CONFIG_DIR : nullptr;
-    const char *retention = cluster_version_at_least(survey->cfs, OWNERS_CLUSTER_VERSION)
-                                ? ADVISED_RETENTION
-                                : "keep-all=1";
-    bool needs_storage = false;
+    bool has_owners = cluster_version_at_least(survey->cfs, OWNERS_CLUSTER_VERSION);
+    g_autoptr(GPtrArray) storages = g_ptr_array_new(); /* for each of @backups */
 
-    for (guint i = 0; i < backups->len && !needs_storage; i++) {
-        needs_storage = lacks_storage(survey, backups->pdata[i]);
-    }
     for (guint i = 0; i < backups->len; i++) {
-        const BackupAge *backup = backups->pdata[i];
-        const QSection *storage = needs_storage ? nullptr : advised_storage(survey, backup);
-        Finding finding = { FINDING_NO_BACKUP_JOB,      backup->vmid,       .job = id,
-                            .storage = ADVISED_STORAGE, .file = config_dir, .subject = retention,
-                            .cause = "no-storage" };
+        g_ptr_array_add(storages, (gpointer)advised_storage(survey, backups->pdata[i]));
+    }
+    bool needs_storage = g_ptr_array_find(storages, nullptr, nullptr);
+    for (guint i = 0; i < backups->len; i++) {
+        const QSection *storage = needs_storage ? nullptr : storages->pdata[i];
+        guint first = 0; /* of the VMs that get this storage */
 
-        if (storage != nullptr) {
-            finding.storage = q_section_id(storage);
-            finding.subject = q_section_get(storage, "prune-backups", retention);
-            finding.cause = restic_is_storage(storage) ? "restic" : nullptr;
-        }
-        finding_append(survey->findings, &finding);
+        g_ptr_array_find(storages, needs_storage ? storages->pdata[0] : storage, &first);
+        g_autofree char *id = first == 0 ? g_strdup_printf("daily-%" PRIu64, version)
+                                         : g_strdup_printf("daily-%" PRIu64 "-%u", version, first);
+        const char *retention =
+            storage ? q_section_get(storage, "prune-backups", nullptr) : nullptr;
+        FOUND(survey, FINDING_NO_BACKUP_JOB, ((const BackupAge *)backups->pdata[i])->vmid,
+              .job = id, .storage = storage != nullptr ? q_section_id(storage) : ADVISED_STORAGE,
+              .file = first == 0 ? config_dir : nullptr,
+              .subject = has_owners ? retention ?: ADVISED_RETENTION : "keep-all=1",
+              .cause = storage == nullptr           ? "no-storage"
+                       : restic_is_storage(storage) ? "restic"
+                                                    : nullptr);
     }
 }
 
@@ -136,7 +138,6 @@ static void
 add_lack(Survey *survey, const BackupAge *backup)
 {
     bool is_lost = backup->last_s == 0 && backup->made_s != 0;
-    const QSection *storage = advised_storage(survey, backup);
 
     FOUND(survey,
           backup->last_s != 0              ? FINDING_BACKUP_OVERDUE
@@ -144,7 +145,8 @@ add_lack(Survey *survey, const BackupAge *backup)
                                            : FINDING_NO_BACKUP,
           .vmid = backup->vmid, .node = backup->node, .job = backup->overdue_job,
           .name = is_lost ? backup->storage : nullptr,
-          .storage = storage != nullptr ? q_section_id(storage) : nullptr,
+          .storage = g_hash_table_lookup(backup->options, "storage"),
+          .file = g_hash_table_lookup(backup->options, "dumpdir"),
           .age_s = backup->last_s != 0 ? MAX(survey->cluster->now_s - backup->last_s, 1) : 0);
 }
 
@@ -173,8 +175,25 @@ check_backup_ages(Survey *survey)
         }
     }
     if (unselected->len > 0) {
-        advise_job(survey, unselected);
+        advise_jobs(survey, unselected);
     }
+}
+
+/* Returns: (nullable): a weakness, if each of the VM's jobs has one */
+static const char *
+weakness_of_jobs(Survey *survey, const BackupAge *backup)
+{
+    g_autoptr(GuestFile) file = guest_file_read(survey->cfs, backup->node, backup->vmid, nullptr);
+    const char *weakness = nullptr;
+
+    for (guint i = 0; file != nullptr && i < backup->targets->len; i++) {
+        weakness =
+            backup_weakness(file->config, survey_storages(survey), backup->targets->pdata[i]);
+        if (weakness == nullptr) {
+            break;
+        }
+    }
+    return weakness;
 }
 
 /* For the backups that the VM has, or that its jobs make. */
@@ -191,13 +210,13 @@ check_quality(Survey *survey, const BackupAge *backup)
               .storage = backup->storage);
         return;
     }
-    const char *next =
-        backup_weakness(survey->cfs, storages, backup->node, backup->vmid, backup->leaves_node);
+    const char *next = weakness_of_jobs(survey, backup);
     const char *weakness = next ?: backup->weakness;
     if (weakness != nullptr) {
         FOUND(survey,
-              g_str_equal(weakness, BACKUP_WITHOUT_DISKS) ? FINDING_BACKUP_WITHOUT_DISKS
-                                                          : FINDING_BACKUP_ON_SAME_NODE,
+              g_str_equal(weakness, BACKUP_WITHOUT_DISKS)     ? FINDING_BACKUP_WITHOUT_DISKS
+              : g_str_equal(weakness, BACKUP_ON_SAME_STORAGE) ? FINDING_BACKUP_ON_SAME_STORAGE
+                                                              : FINDING_BACKUP_ON_SAME_NODE,
               .vmid = backup->vmid, .cause = next != nullptr ? "job" : nullptr);
     }
 }
