@@ -1,6 +1,7 @@
 #include "notify/delivery.h"
 #include <inttypes.h>
 #include <string.h>
+#include "notify/core/reach.h"
 #include "notify/dispatch.h"
 #include "notify/queue.h"
 #include "sys/clock.h"
@@ -198,6 +199,23 @@ commit(Round *round, GError **error)
     return refresh_ledger(deliverer, round->cfs, error);
 }
 
+/* The present settings are the best that is known about such a success. */
+static bool
+bind_successes(Round *round, GError **error)
+{
+    JsonObject *results = round->deliverer->ledger->targets;
+
+    for (const char *target; (target = notify_success_unbound(results)) != NULL;) {
+        if (!need_context(round, error)) {
+            return false;
+        }
+        g_autofree char *digest = notify_target_digest(round->context, target);
+        notify_success_bind(results, target, digest);
+        round->changed = true;
+    }
+    return true;
+}
+
 static bool
 run_round(Round *round, bool has_results, bool is_sender, GError **error)
 {
@@ -205,7 +223,7 @@ run_round(Round *round, bool has_results, bool is_sender, GError **error)
 
     notify_dispatch_record(deliverer->dispatch, deliverer->ledger);
     round->changed = has_results;
-    if ((is_sender && !route_new_files(round, error))
+    if ((is_sender && !(route_new_files(round, error) && bind_successes(round, error)))
         || (round->changed && !commit(round, error))) {
         return false;
     }

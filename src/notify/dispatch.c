@@ -1,6 +1,7 @@
 #include "notify/dispatch.h"
 #include <string.h>
 #include "notify/core/batch.h"
+#include "notify/core/reach.h"
 #include "notify/send.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -10,6 +11,7 @@ enum { JOB_MAX_MESSAGES = 20 };
 
 typedef struct {
     char *target;
+    char *digest; /* of its settings */
     char *id;
     char *title;
     char **event_ids;
@@ -38,6 +40,7 @@ message_free(gpointer data)
     Message *message = data;
 
     g_free(message->target);
+    g_free(message->digest);
     g_free(message->id);
     g_free(message->title);
     g_strfreev(message->event_ids);
@@ -122,6 +125,9 @@ notify_dispatch_record(const NotifyDispatch *dispatch, NotifyLedger *ledger)
         notify_ledger_record(ledger, message->target, message->id,
                              (const char *const *)message->event_ids, message->error,
                              message->done_ms);
+        if (message->error == NULL) {
+            notify_success_bind(ledger->targets, message->target, message->digest);
+        }
     }
 }
 
@@ -222,6 +228,7 @@ message_new(Start *start, const char *target, const NotifyBatch *batch)
     g_autoptr(NotifyEvent) merged = notify_batch_merge(events, batch->id);
     Message *message = g_new0(Message, 1);
     *message = (Message){ .target = g_strdup(target),
+                          .digest = notify_target_digest(start->context, target),
                           .id = g_strdup(batch->id),
                           .title = g_strdup(merged->title),
                           .event_ids = g_strv_builder_end(ids),

@@ -1,6 +1,7 @@
 #include "notify/store.h"
 #include "access/core/user_cfg.h"
 #include "cfs/client/datacenter.h"
+#include "notify/core/reach.h"
 #include "sys/clock.h"
 
 enum { READ_TRIES = 20 };
@@ -136,6 +137,7 @@ notify_ledger_read(CfsClient *cfs, uint64_t *version, GError **error)
 
 typedef struct {
     const char *target;
+    const char *digest;
     const char *failure;
 } TestResult;
 
@@ -146,13 +148,20 @@ with_test(const char *text, gpointer data, GError **error)
     g_autoptr(NotifyLedger) ledger = notify_ledger_parse(text);
 
     notify_ledger_record_target(ledger, test->target, test->failure, q_clock_wall_ms());
+    if (test->failure == NULL) {
+        notify_success_bind(ledger->targets, test->target, test->digest);
+    }
     return notify_ledger_text(ledger);
 }
 
 bool
-notify_store_record_test(CfsClient *cfs, const char *target, const char *failure, GError **error)
+notify_store_record_test(CfsClient *cfs, const NotifyContext *context, const char *target,
+                         const char *failure, GError **error)
 {
-    return cfs_modify(cfs, NOTIFY_LEDGER_FILE, with_test, &(TestResult){ target, failure }, error);
+    g_autofree char *digest = notify_target_digest(context, target);
+
+    return cfs_modify(cfs, NOTIFY_LEDGER_FILE, with_test, &(TestResult){ target, digest, failure },
+                      error);
 }
 
 static char *

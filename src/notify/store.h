@@ -29,9 +29,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyContext, notify_context_free)
 /** notify_ledger_read: @version: (out) (optional) */
 NotifyLedger *notify_ledger_read(CfsClient *cfs, uint64_t *version, GError **error);
 
-/** notify_store_record_test: @failure: (nullable): of a test of @target */
-bool notify_store_record_test(CfsClient *cfs, const char *target, const char *failure,
-                              GError **error);
+/** notify_store_record_test: @failure: (nullable): of a test of @target with @context */
+bool notify_store_record_test(CfsClient *cfs, const NotifyContext *context, const char *target,
+                              const char *failure, GError **error);
 
 /** notify_store_forget_target: so that a new target of this name does not inherit its results */
 bool notify_store_forget_target(CfsClient *cfs, const char *target, GError **error);

@@ -27,5 +27,7 @@ within 60 has_received '.via == "smtp25" and .to == ["ops@example.org"] and (.ti
 same "$(received true 'map(.id) | unique | length')" 1 "the matcher lets no other event through"
 within 60 history_has node3 '.type == "vm-crashed" and ([.targets[] | select(.state == "sent") | .name] | sort) == ["hook", "mail"]'
 ok "the history has the result for each target"
+on node1 pvesh set $NOTIFY/endpoints/smtp/mail --mailto other@example.org && on node1 pvesh set $NOTIFY/endpoints/webhook/hook --comment ours
+same "$(findings node1 notification/changed name)" mail "a success does not count for another recipient, but outlasts a comment"
 same "$(on node1 grep -c 'QEMU of VM 100 ended unexpectedly' /var/log/quorate/quorate-lrmd.log)" "$((crashes + 1))" "a stop is no crash"
 soon 60 '*pve_up{id="qemu/100"} 0*' "the metrics follow" scrape node3 "$token"

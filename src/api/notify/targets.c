@@ -141,7 +141,8 @@ test_run(ApiCall *call, const void *data, GError **error)
     notify_stamp(event);
     g_autoptr(JsonObject) request = notify_request_new(context, args->name, event, &failure);
     bool sent = request != NULL && notify_send(request, &failure);
-    if (!notify_store_record_test(cfs, args->name, sent ? NULL : failure->message, &unrecorded)) {
+    if (!notify_store_record_test(cfs, context, args->name, sent ? NULL : failure->message,
+                                  &unrecorded)) {
         api_warn(call, "cannot record the result of the test: %s", unrecorded->message);
     }
     if (!sent) {

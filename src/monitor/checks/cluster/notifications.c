@@ -4,9 +4,9 @@
 
 /* Returns: whether any enabled target has ever worked */
 static bool
-check_targets(Survey *survey, const NotifyConfig *config, const NotifyLedger *ledger)
+check_targets(Survey *survey, const NotifyContext *context, const NotifyLedger *ledger)
 {
-    g_autoptr(GPtrArray) targets = notify_config_sections(config, NOTIFY_TARGET_TYPES);
+    g_autoptr(GPtrArray) targets = notify_config_sections(context->config, NOTIFY_TARGET_TYPES);
     bool any_worked = false;
 
     for (guint i = 0; i < targets->len; i++) {
@@ -20,6 +20,8 @@ check_targets(Survey *survey, const NotifyConfig *config, const NotifyLedger *le
         any_worked = true;
         if (q_json_int(state, "last-error-time", 0) > success_s) {
             FOUND(survey, FINDING_DELIVERY_FAILED, .name = name);
+        } else if (notify_target_has_changed(context, ledger->targets, name)) {
+            FOUND(survey, FINDING_TARGET_CHANGED, .name = name);
         }
     }
     return any_worked;
@@ -69,7 +71,7 @@ check_notifications(Survey *survey)
     g_autoptr(NotifyContext) context = notify_context_read(survey->cfs, nullptr);
     g_autoptr(NotifyLedger) ledger = notify_ledger_read(survey->cfs, nullptr, nullptr);
 
-    if (context != nullptr && ledger != nullptr && check_targets(survey, context->config, ledger)) {
+    if (context != nullptr && ledger != nullptr && check_targets(survey, context, ledger)) {
         check_routes(survey, context, ledger);
     } else {
         FOUND(survey, FINDING_NO_NOTIFICATION);
