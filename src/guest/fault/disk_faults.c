@@ -185,7 +185,7 @@ disk_faults_poll(const GuestCall *call)
     g_auto(DiskProbe) probe = probe_of(call, 0);
 
     for (const DiskFaultRow *row = disk_fault_rows; row->kind != nullptr; row++) {
-        if (is_due(row, call->vmid, probe.is_running)) {
+        if ((row->is_routine && probe.is_running) || is_due(row, call->vmid, probe.is_running)) {
             disk_fault_free(examine(&probe, row));
         }
     }

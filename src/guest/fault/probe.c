@@ -58,3 +58,16 @@ disk_probe_is_home(DiskProbe *probe)
 
     return file == nullptr || g_str_equal(file->node, cfs_client_node(probe->call->cfs));
 }
+
+bool
+disk_is_deleted(StorageSet *set, const char *volume)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volume, nullptr);
+    g_autoptr(GError) cause = nullptr;
+
+    if (id == nullptr || storage_get(set, volume_id_storage(id), nullptr) == nullptr) {
+        return false;
+    }
+    g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, &cause);
+    return g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND);
+}

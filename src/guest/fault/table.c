@@ -46,6 +46,11 @@ const DiskFaultRow disk_fault_rows[] = {
     { "other-writer", other_writer_detect, START,
       "Stop the other VM, detach the volume, or give each drive of a raw volume shared=1." },
 
+    /* QEMU still has the data, so this blocks nothing that could save it. */
+    { "missing-disk", missing_disk_detect, RECOVERY,
+      "Do not stop the VM: QEMU may have the only copy of that disk.",
+      .is_routine = true },
+
     { 0 },
 };
 /* clang-format on */

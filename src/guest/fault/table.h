@@ -31,6 +31,10 @@ const GuestSection *disk_probe_section(DiskProbe *probe); /* what the VM runs or
 StorageSet *disk_probe_storages(DiskProbe *probe);
 bool disk_probe_is_home(DiskProbe *probe); /* the VM is not known to be on another node */
 
+/** disk_is_deleted: only an active storage proves that. A path may be absent because its disk is
+ * not connected. */
+bool disk_is_deleted(StorageSet *set, const char *volume);
+
 typedef enum {
     DISK_SOUND,   /* a recorded fault has ended */
     DISK_FAULTY,  /* the fault is recorded and published, and refuses the uses that it blocks */
@@ -55,6 +59,7 @@ typedef struct {
     /* (nullable): whether the watcher is to examine a running VM that has no such fault on record.
      * It must be cheap. A recorded fault is always examined again, until it has ended. */
     bool (*is_polled)(uint32_t vmid);
+    bool is_routine; /* the watcher examines each running VM for it, at least once a minute */
 
     /* (nullable): updates what @detect compares with. See disk_faults_follow(). */
     void (*follow)(DiskProbe *probe, bool has_changed);
@@ -63,7 +68,7 @@ typedef struct {
 extern const DiskFaultRow disk_fault_rows[]; /* ends with a row of zeros */
 
 /* The functions of the rows. */
-DiskFaultDetect corrupt_image_detect;
+DiskFaultDetect corrupt_image_detect, missing_disk_detect;
 DiskFaultDetect faulty_line_detect, unlisted_disk_detect;
 void unlisted_disk_follow(DiskProbe *probe, bool has_changed);
 DiskFaultDetect other_volume_detect, other_writer_detect;

@@ -162,26 +162,12 @@ is_replaced(const GuestFile *file, StorageSet *set, const ListedDisk *disk)
            && exists(set, volume);
 }
 
-/* Only an active storage proves that. A path may be absent because its disk is not connected. */
-static bool
-is_deleted(StorageSet *set, const char *volume)
-{
-    g_autoptr(VolumeId) id = volume_id_parse(volume, nullptr);
-    g_autoptr(GError) cause = nullptr;
-
-    if (id == nullptr || storage_get(set, volume_id_storage(id), nullptr) == nullptr) {
-        return false;
-    }
-    g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, &cause);
-    return g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND);
-}
-
 static bool
 still_counts(DiskProbe *probe, const GuestFile *file, const ListedDisk *disk)
 {
     StorageSet *set = disk_probe_storages(probe);
 
-    return set == nullptr || !(is_replaced(file, set, disk) || is_deleted(set, disk->volume));
+    return set == nullptr || !(is_replaced(file, set, disk) || disk_is_deleted(set, disk->volume));
 }
 
 /* A running VM is compared with its QEMU, whose list of devices lacks only the EFI and TPM disks.

@@ -11,6 +11,7 @@
 #include "sys/wait.h"
 
 constexpr int ROUND_S = 10;
+constexpr uint32_t ROUTINE_ROUNDS = 6; /* in which each running VM is examined once */
 constexpr int SUSPECT_S = 60;
 constexpr int CANCEL_MS = 5000;
 constexpr int CANCEL_POLL_MS = 100;
@@ -102,11 +103,12 @@ queue_due_vms(JobRun *run, GError **error)
 {
     g_autoptr(GArray) running = guest_list_running();
     g_autoptr(GPtrArray) faults = disk_fault_record_list(0);
+    uint32_t round = ++*(uint32_t *)run->data;
 
     for (guint i = 0; i < running->len; i++) {
         uint32_t vmid = g_array_index(running, uint32_t, i);
 
-        if (disk_faults_need_poll(vmid)) {
+        if ((round + vmid) % ROUTINE_ROUNDS == 0 || disk_faults_need_poll(vmid)) {
             queue(vmid);
         }
     }
@@ -122,6 +124,7 @@ static const JobRow faults_job = {
     .needs = JOB_NEEDS_NOTHING,
     .interval_ms = ROUND_S * 1000L,
     .deadline_ms = 2 * 60 * 1000,
+    .data_bytes = sizeof(uint32_t),
 };
 
 static void

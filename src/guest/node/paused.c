@@ -14,6 +14,7 @@ static const struct {
     { "guest-panicked", "the guest's kernel has panicked", true },
     { "internal-error", "QEMU or KVM had an internal error", true },
     { "watchdog", "the guest's watchdog has fired", true },
+    { "sigstop", "a signal has stopped its QEMU process", true },
 };
 
 static void

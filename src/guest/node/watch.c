@@ -28,6 +28,7 @@
 #define SCAN_S 1
 #define CRASH_REPORT_S 60 /* between two notifications about one VM */
 #define QUIT_S 60         /* from the guest's power-off until its QEMU is killed */
+#define SIGNAL_SCANS 10   /* between two checks whether a signal has stopped a QEMU */
 #define LINE_MAX_BYTES (1 << 20)
 
 typedef struct {
@@ -44,6 +45,8 @@ typedef struct {
     bool is_expected;    /* the guest has powered off, or QEMU was asked to quit */
     bool is_frozen;      /* by HA, when that was last checked */
     bool awaits_failure; /* an image is corrupt, and no request of the guest has failed since */
+    guint scans;
+    int stops; /* the checks in a row that have found it stopped by a signal; at most 2 */
     HaGuestState state;
 } Watched;
 
@@ -437,6 +440,31 @@ note_suspension(Watched *guest, const HaSuspensionNote *note)
     }
 }
 
+static bool
+is_stopped_by_signal(const Watched *guest)
+{
+    return guest->stops == 2;
+}
+
+/* Nor does one that has got SIGSTOP. A second check at the next scan rules out a short stop. */
+static void
+note_stop_signal(Watched *guest)
+{
+    if (guest->stops == 0 && ++guest->scans % SIGNAL_SCANS != 0) {
+        return;
+    }
+    g_autofree char *path = g_strdup_printf("/proc/%d/stat", guest->process.pid);
+    g_autofree char *text = q_file_read(path, 4096, NULL, NULL);
+    const char *name_end = text != NULL ? strrchr(text, ')') : NULL;
+    bool was_stopped = is_stopped_by_signal(guest);
+
+    guest->stops =
+        name_end != NULL && g_str_has_prefix(name_end, ") T") ? MIN(guest->stops + 1, 2) : 0;
+    if (is_stopped_by_signal(guest) != was_stopped) {
+        tell(guest, GUEST_WATCH_HALT);
+    }
+}
+
 /* A QEMU that was started and has exited between two scans has left only its mark. */
 static void
 check_starts(GuestWatch *watch)
@@ -478,6 +506,7 @@ scan(gpointer data)
         }
         if (guest != NULL) {
             note_suspension(guest, note);
+            note_stop_signal(guest);
         }
         if (guest != NULL && guest->socket < 0) {
             open_events(guest);
@@ -529,10 +558,14 @@ guest_watch_halted(const GuestWatch *watch)
     g_hash_table_iter_init(&iter, watch->guests);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const Watched *guest = value;
-        if (guest->halt != NULL || guest->is_frozen) {
+        const char *halt = guest->halt != NULL           ? guest->halt
+                           : guest->is_frozen            ? "paused"
+                           : is_stopped_by_signal(guest) ? "sigstop"
+                                                         : NULL;
+
+        if (halt != NULL) {
             g_autofree char *vmid = g_strdup_printf("%u", guest->vmid);
-            json_object_set_string_member(halted, vmid,
-                                          guest->halt != NULL ? guest->halt : "paused");
+            json_object_set_string_member(halted, vmid, halt);
         }
     }
     return halted;

@@ -87,6 +87,15 @@ def panic():
     found.ends()
 
 
+@case("vms", "vm-paused/signal")
+def stopped_process():
+    vm = idle_vm("node1", start=True)
+    on("node1", f"kill -STOP $(cat /run/qemu-server/{vm}.pid)")
+    found = see("vm-paused/signal", vmid=vm)
+    expect(get("node2", f"/cluster/verdict/vms/{vm}")["status"] == "paused", "its evidence is not 'paused'")
+    found.fix()
+
+
 def writing_guest(file):
     """A script that creates a boot sector, which keeps writing to its disk."""
     return (f"as --32 -o {file}.o {HERE}/../host/bed/counter.s; "
@@ -179,6 +188,16 @@ def other_volume():
     found = see("disk-fault", vmid=vm)
     edit("node1", config_of(vm), "s/disk-7.raw/disk-0.raw/")
     found.ends()
+
+
+@case("vms", "disk-fault", "vm-stays-down")
+def missing_disk():
+    vm = ha_vm("node1", disk="shared:0.004,format=raw")
+    on("node1", f"mv /mnt/shared/images/{vm}/vm-{vm}-disk-0.raw /mnt/shared/away-{vm}")
+    found, prediction = see("disk-fault", vmid=vm, cause="missing-disk"), see("vm-stays-down", vmid=vm)
+    on("node1", f"mv /mnt/shared/away-{vm} {found.run_named('pvesm path')}")
+    found.ends()
+    prediction.ends()
 
 
 @case("vms", "two-writers")

@@ -13,6 +13,7 @@ add_pause(Survey *survey, const char *node, const GuestPause *pause)
           is_corrupt                              ? FINDING_VM_PAUSED_CORRUPT
           : fault != nullptr                      ? FINDING_VM_PAUSED_FOR_FAULT
           : g_str_equal(pause->state, "io-error") ? FINDING_VM_PAUSED_FOR_IO
+          : g_str_equal(pause->state, "sigstop")  ? FINDING_VM_PAUSED_BY_SIGNAL
                                                   : FINDING_VM_PAUSED,
           .vmid = pause->vmid, .node = node, .reason = pause->cause,
           .drive = is_corrupt ? pause->corrupt : nullptr, .name = fault ? fault->field : nullptr,
