@@ -38,7 +38,7 @@ def damaged_repository(run):
     else:
         file.unlink()
     if damage != "unverified":
-        # A change of the storage makes the product check its archives now, instead of within six hours.
+        # A change of the storage makes the product check its archives now, instead of within minutes.
         check = ("set", storage, "--prune-backups", "keep-last=9") if kind == "archive" else ("verify", storage)
         run.attempt(run.node, "pvesm", *check)
         if (kind == "archive" or damage == "reported") and run.restore_problem(damaged):

@@ -7,6 +7,8 @@ from pathlib import Path
 from finding_proof import (add_webhook, case, dir_storage, eventually, expect, get, ha_vm, idle_vm, needs, new_vmid, on, see,
                            undo, until, write)
 
+AUDIT_S = 80  # until a node has listed a new backup
+
 
 def backup_job(vms, options):
     job = f"job{vms[0]}"
@@ -44,14 +46,44 @@ def failing_config_backup():
 
 @case("vms", "backup-overdue", "no-backup/overdue")
 def missed_run():
-    """The advice names the first shared storage by name, which must not be one that another case removes."""
-    dir_storage("advised", "/mnt/shared/advised", "--shared 1 --content backup")
+    """The command writes to the job's storage, and does not apply that storage's retention."""
+    dir_storage("strict", "/var/lib/vz/strict", "--content backup --prune-backups keep-last=1")
     old, new = idle_vm("node1"), idle_vm("node1")
-    on("node1", f"vzdump {old} --storage local")
+    on("node1", f"vzdump {old} --storage strict")
     once = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + 15))
-    backup_job([old, new], f"--storage local --script /bin/false --schedule '{once}'")
+    backup_job([old, new], f"--storage strict --script /bin/false --schedule '{once}'")
     for found in (see("backup-overdue", vmid=old), see("no-backup/overdue", vmid=new)):
         found.run_named("pvesh get")
+        found.fix()
+    owners = sorted(backup["vmid"] for backup in get("node1", "/nodes/node1/storage/strict/content"))
+    expect(owners == [old, old, new], f"the job's storage has backups of {owners}")
+
+
+@case("vms", "backup-on-same-storage")
+def backup_beside_disk():
+    dir_storage("all-in-one", "/mnt/shared/all-in-one", "--shared 1 --content images,backup")
+    vm = idle_vm("node1", disk="all-in-one:0.004")
+    expect(see("no-backup-job", vmid=vm)["storage"] != "all-in-one", "the advice is the storage of the VM's disk")
+    job = backup_job([vm], "--storage all-in-one --schedule yearly")
+    on("node1", f"pvesh create /cluster/backup/{job}/run")
+    see("backup-on-same-storage", vmid=vm, cause="job")
+    on("node1", f"pvesh set /cluster/backup/{job} --storage local")
+    found = see("backup-on-same-storage", vmid=vm, cause=None)
+    on("node1", f"pvesh create /cluster/backup/{job}/run")
+    found.ends()
+
+
+@case("alone", "no-backup")
+def deleted_backups():
+    """No change of storage.cfg causes a listing here, so the check of the known files has to notice."""
+    dir_storage("archives", "/mnt/shared/archives", "--shared 1 --content backup")
+    restic_storage("chunks")
+    vms = {storage: idle_vm("node1") for storage in ("archives", "chunks")}
+    for storage, vm in vms.items():
+        on("node1", f"pvesh create /cluster/backup/{backup_job([vm], f'--storage {storage} --schedule yearly')}/run")
+    time.sleep(AUDIT_S)
+    on("node1", "rm /mnt/shared/archives/dump/* /mnt/shared/chunks/*-vm-*/snapshots/*")
+    for found in [see("no-backup", vmid=vm, name=storage, storage=storage, alert=False) for storage, vm in vms.items()]:
         found.fix()
 
 
@@ -129,7 +161,7 @@ def restic_is_missing():
     found.ends(without_command="the hosts have no package mirror")
 
 
-@case("new", "no-notification", "notification", "no-fence-notification", "alerts-undelivered")
+@case("new", "no-notification", "notification", "notification/changed", "no-fence-notification", "alerts-undelivered")
 def targets():
     test = "pvesh create /cluster/notifications/targets/broken/test"
     found = see("no-notification")
@@ -142,6 +174,10 @@ def targets():
     on("node1", "pvesh delete /cluster/notifications/matchers/faults-to-broken")
     ha_vm("node1")
     see("no-fence-notification").fix()
+    on("node1", "pvesh set /cluster/notifications/endpoints/webhook/broken --secret name=key,value=YQ==")
+    changed = see("notification/changed", name="broken")
+    see("alerts-undelivered")
+    changed.fix()
     outage = Path(os.environ["RECEIVED"]).with_name("broken")
     outage.touch()
     on("node1", f"! {test}")
