@@ -18,6 +18,7 @@ age_free(gpointer data)
     g_free(age->node);
     g_ptr_array_unref(age->targets);
     g_clear_pointer(&age->options, g_hash_table_unref);
+    g_free(age->ended_job);
     g_free(age->overdue_job);
     g_free(age->weakness);
     g_free(age->storage);
@@ -53,6 +54,7 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
                              .data = (char *)schedule,
                              .now_s = q_clock_wall_s() };
     g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    bool runs_again = backup_job_next(schedule, clock.now_s) != 0;
 
     for (guint i = 0; state != NULL && i < guests->len; i++) {
         const BackupGuest *guest = guests->pdata[i];
@@ -63,15 +65,19 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
             continue;
         }
         age->is_selected = true;
-        g_ptr_array_add(age->targets, g_strdup(backup_options_storage(options, defaults)));
-        age->options = age->options ?: g_hash_table_ref(options);
+        if (runs_again) {
+            g_ptr_array_add(age->targets, g_strdup(backup_options_storage(options, defaults)));
+            age->options = age->options ?: g_hash_table_ref(options);
+        } else if (age->ended_job == NULL) {
+            age->ended_job = g_strdup(id);
+        }
         if (age->overdue_job != NULL || !backup_is_overdue(&vm, state, &clock)) {
             continue;
         }
         vm.created_s = vm.last_s == 0 ? created_s(cfs, guest) : 0; /* costs a read */
         if (backup_is_overdue(&vm, state, &clock)) {
             age->overdue_job = g_strdup(id);
-            g_hash_table_unref(age->options);
+            g_clear_pointer(&age->options, g_hash_table_unref);
             age->options = g_hash_table_ref(options);
         }
     }

@@ -7,13 +7,14 @@
 typedef struct {
     uint32_t vmid;
     char *node;
-    int64_t last_s;         /* 0: it has no backup */
-    bool is_selected;       /* by an enabled job */
-    GPtrArray *targets;     /* of each such job: its storage, or NULL for a directory */
-    GHashTable *options;    /* (nullable): of the overdue job, or else of the first such job */
-    char *overdue_job;      /* (nullable): an enabled job that should have made a newer backup */
-    char *weakness;         /* (nullable): each of its backups has had one; that of the last */
-    int64_t made_s;         /* of the last success; later than @last_s if that backup is missing */
+    int64_t last_s;      /* 0: it has no backup */
+    bool is_selected;    /* by an enabled job */
+    GPtrArray *targets;  /* of each such job that will run again: its storage; NULL: a directory */
+    GHashTable *options; /* (nullable): of the overdue job, or else of the first of those */
+    char *ended_job;     /* (nullable): such a job that will not run again */
+    char *overdue_job;   /* (nullable): an enabled job that should have made a newer backup */
+    char *weakness;      /* (nullable): each of its backups has had one; that of the last */
+    int64_t made_s;      /* of the last success; later than @last_s if that backup is missing */
     char *storage, *writer; /* (nullable): where that was written, and by which node */
     JsonObject *place;      /* (nullable): its entry in BACKUP_SUCCESS_PLACES */
 } BackupAge;

@@ -349,6 +349,17 @@ backup_option_int(GHashTable *options, const char *name)
     return text != NULL ? g_ascii_strtoll(text, NULL, 10) : 0;
 }
 
+char **
+backup_options_mailto(GHashTable *options)
+{
+    const char *mode = backup_option(options, "notification-mode");
+    g_auto(GStrv) mailto = q_split_list(backup_option(options, "mailto") ?: "");
+
+    return g_str_equal(mode, "legacy-sendmail") || (g_str_equal(mode, "auto") && *mailto != NULL)
+               ? g_steal_pointer(&mailto)
+               : NULL;
+}
+
 char *
 backup_options_fleecing(GHashTable *options)
 {

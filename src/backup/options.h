@@ -46,6 +46,10 @@ const char *backup_option(GHashTable *options, const char *name); /* or NULL */
 bool backup_option_bool(GHashTable *options, const char *name);
 int64_t backup_option_int(GHashTable *options, const char *name);
 
+/** backup_options_mailto: (transfer full) (nullable): the recipients, maybe none, of a result that
+ *  is mailed with sendmail. NULL: the result is sent through the matchers. */
+char **backup_options_mailto(GHashTable *options);
+
 /** backup_options_fleecing: (transfer full) (nullable): the storage for scratch images */
 char *backup_options_fleecing(GHashTable *options);
 

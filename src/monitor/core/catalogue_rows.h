@@ -227,7 +227,7 @@ ROW(DIVERGED_EXPORTED, "diverged-data/exported", WARNING,
 #define OF_ITS_BACKUP .identity = "", .flags = ALLOWS_UPDATE
 #define DAMAGED "VM {vmid} has damaged backups: [{reason}|repository '{name}' on storage '{storage}' has failed a check]"
 
-ROW(NO_BACKUP_JOB, "no-backup-job", WARNING, "VM {vmid} is not backed up: no backup job selects it",
+ROW(NO_BACKUP_JOB, "no-backup-job", WARNING, "VM {vmid} is not backed up: [the schedule of its job '{name}' has no further run|no backup job selects it]",
     "{cause=no-storage}Backups need a storage outside the nodes that does not have the VM's disks. "
     "The command adds an NFS share; a storage of the type cifs or restic also works.",
     "[{cause=no-storage}pvesm add nfs {storage} --server ADDRESS --export PATH --content backup && ]"
@@ -292,6 +292,10 @@ ROW(NO_FENCE_NOTIFICATION, "no-fence-notification", WARNING,
 ROW(ALERTS_UNDELIVERED, "alerts-undelivered", WARNING,
     "A fault could go unnoticed: no matcher always sends errors of these types to a working target: {subject}",
     "[{?name}|First repair a target and test it: see the notifications guide.]", ADD_MATCHER, .flags = ALLOWS_UPDATE)
+ROW(JOB_MAIL_UNDELIVERED, "alerts-undelivered/job", WARNING,
+    "A failure of backup job '{job}' could go unnoticed: the job reports only with sendmail, which is not known to reach its recipients",
+    "Set up sendmail and run the job, or let the job use the notification targets.",
+    "pvesh set /cluster/backup/{shell job} --notification-mode notification-system", .flags = ALLOWS_UPDATE)
 ROW(DELIVERY_FAILED, "notification", WARNING, "The last delivery to notification target '{name}' failed", "Fix it, then test it.", TEST_TARGET)
 ROW(TARGET_CHANGED, "notification/changed", WARNING, "Notification target '{name}' has not been tested since its settings or recipients changed",
     .command = TEST_TARGET, .flags = ALLOWS_UPDATE)

@@ -104,15 +104,23 @@ notify_target_has_changed(const NotifyContext *context, JsonObject *results, con
            && !g_str_equal(q_json_string(result, DIGEST, digest), digest);
 }
 
+static NotifyEvent *
+probe_new(void)
+{
+    NotifyEvent *event = notify_event_new("node-down", "node", NOTIFY_ERROR, "", "");
+
+    event->id = g_strdup("probe");
+    event->time_ms = SOME_WEEK_MS;
+    return event;
+}
+
 GPtrArray *
 notify_working_targets(const NotifyContext *context, JsonObject *results)
 {
     g_autoptr(GPtrArray) targets = notify_config_sections(context->config, NOTIFY_TARGET_TYPES);
-    g_autoptr(NotifyEvent) event = notify_event_new("node-down", "node", NOTIFY_ERROR, "", "");
+    g_autoptr(NotifyEvent) event = probe_new();
     GPtrArray *working = g_ptr_array_new();
 
-    event->id = g_strdup("probe");
-    event->time_ms = SOME_WEEK_MS;
     for (guint i = 0; i < targets->len; i++) {
         const char *name = q_section_id(targets->pdata[i]);
         JsonObject *result = q_json_object(results, name);
@@ -129,6 +137,23 @@ notify_working_targets(const NotifyContext *context, JsonObject *results)
         }
     }
     return working;
+}
+
+bool
+notify_mailto_works(const NotifyContext *context, JsonObject *results, const GPtrArray *working,
+                    char **mailto)
+{
+    g_autoptr(NotifyEvent) event = probe_new();
+    JsonObject *result = q_json_object(results, NOTIFY_MAILTO_TARGET);
+    bool works = result != nullptr && !json_object_has_member(result, "last-error");
+
+    for (guint i = 0; result == nullptr && !works && i < working->len; i++) {
+        works = notify_config_find(context->config, "sendmail", working->pdata[i], nullptr);
+    }
+    event->mailto = g_strdupv(mailto);
+    g_autoptr(JsonObject) request =
+        notify_request_new(context, NOTIFY_MAILTO_TARGET, event, nullptr);
+    return works && request != nullptr;
 }
 
 static bool

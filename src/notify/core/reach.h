@@ -24,6 +24,12 @@ bool notify_target_has_changed(const NotifyContext *context, JsonObject *results
  *  and unchanged, whose last attempt succeeded, and that still have a recipient */
 GPtrArray *notify_working_targets(const NotifyContext *context, JsonObject *results);
 
+/** notify_mailto_works: for an event with its own recipients, which bypasses the matchers. One of
+ *  @mailto has an address, and the last such mail was sent. Before the first, a sendmail target in
+ *  @working counts. */
+bool notify_mailto_works(const NotifyContext *context, JsonObject *results,
+                         const GPtrArray *working, char **mailto);
+
 /** notify_reaches: whether a matcher sends an error of @type to one of @working, for each of @nodes
  *  (%NULL-terminated) as its hostname, and in every hour of the week */
 bool notify_reaches(const NotifyContext *context, const GPtrArray *working, const char *type,

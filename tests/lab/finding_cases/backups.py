@@ -57,6 +57,13 @@ def missed_run():
         found.fix()
     owners = sorted(backup["vmid"] for backup in get("node1", "/nodes/node1/storage/strict/content"))
     expect(owners == [old, old, new], f"the job's storage has backups of {owners}")
+    see("no-backup-job", vmid=old, name=f"job{old}")  # its only time has passed
+
+
+@case("vms", "alerts-undelivered/job")
+def job_with_own_recipients():
+    job = backup_job([idle_vm("node1")], "--storage local --schedule yearly --mailto ops@example.org")
+    see("alerts-undelivered/job", job=job).fix()
 
 
 @case("vms", "backup-on-same-storage")

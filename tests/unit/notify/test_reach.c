@@ -112,11 +112,46 @@ test_changed_settings(void)
     }
 }
 
+static void
+test_mailto(void)
+{
+    /* clang-format off */
+    static const struct {
+        const char *results, *mailto;
+        bool works;
+    } cases[] = {
+        { "{\"hook\":{\"last-success\":5}}",     "ops@example.org", false },
+        { WORKED,                                "ops@example.org", true }, /* so sendmail works */
+        { WORKED,                                "",                false },
+        { "{\"(mailto)\":{\"last-success\":5}}", "root@pam",        true },
+        { "{\"(mailto)\":{\"last-success\":5}}", "eve@pve",         false },
+        { "{\"(mailto)\":{\"last-error\":\"no\"},\"mail-to-root\":{\"last-success\":5}}", "root@pam", false },
+    };
+    /* clang-format on */
+    g_autoptr(NotifyConfig) config = notify_config_parse(HOOK, nullptr);
+    g_autoptr(GHashTable) addresses = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GTimeZone) zone = g_time_zone_new_utc();
+    NotifyContext context = { config, addresses, .zone = zone };
+
+    g_hash_table_insert(addresses, (gpointer) "root@pam", (gpointer) "ada@example.org");
+    g_hash_table_insert(addresses, (gpointer) "eve@pve", (gpointer) "");
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("case %zu", i);
+        g_autoptr(JsonObject) results = q_json_parse_object(cases[i].results, -1, nullptr);
+        g_autoptr(GPtrArray) working = notify_working_targets(&context, results);
+        g_auto(GStrv) mailto = q_split_list(cases[i].mailto);
+
+        g_assert_cmpint(notify_mailto_works(&context, results, working, mailto), ==,
+                        cases[i].works);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, nullptr);
     g_test_add_func("/notify/reach", test_reach);
     g_test_add_func("/notify/changed-settings", test_changed_settings);
+    g_test_add_func("/notify/mailto", test_mailto);
     return g_test_run();
 }

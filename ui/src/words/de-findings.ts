@@ -300,7 +300,7 @@ export const deFindings: Record<string, Wording> = {
 
     /* Backups. */
     'no-backup-job': [
-        'VM {vmid} wird nicht gesichert: Kein Sicherungsauftrag erfasst sie',
+        "VM {vmid} wird nicht gesichert: [Der Zeitplan ihres Auftrags '{name}' hat keinen weiteren Lauf|Kein Sicherungsauftrag erfasst sie]",
         '{cause=no-storage}Sicherungen brauchen einen Speicher außerhalb der Knoten, auf dem die Platten der VM nicht liegen. Der Befehl fügt eine NFS-Freigabe hinzu; ein Speicher vom Typ cifs oder restic geht auch.',
     ],
     'no-backup': [NO_BACKUP],
@@ -371,6 +371,10 @@ export const deFindings: Record<string, Wording> = {
     'alerts-undelivered': [
         'Ein Fehler könnte unbemerkt bleiben: Kein Matcher sendet Fehler dieser Typen immer an ein funktionierendes Ziel: {subject}',
         '[{?name}|Reparieren und testen Sie zuerst ein Ziel, wie es die Hilfe beschreibt.]',
+    ],
+    'alerts-undelivered/job': [
+        "Ein Fehler des Sicherungsauftrags '{job}' könnte unbemerkt bleiben: Er meldet nur über sendmail, und es ist nicht belegt, dass das seine Empfänger erreicht",
+        'Richten Sie sendmail ein und starten Sie den Auftrag, oder lassen Sie ihn die Benachrichtigungsziele verwenden.',
     ],
     'no-fence-notification': [
         'Ein Failover bliebe unbemerkt: Kein Matcher sendet Fencing an ein Ziel, das funktioniert hat',

@@ -1,3 +1,5 @@
+#include "backup/jobs.h"
+#include "backup/options.h"
 #include "monitor/checks/table.h"
 #include "notify/core/reach.h"
 #include "notify/store.h"
@@ -25,6 +27,26 @@ check_targets(Survey *survey, const NotifyContext *context, const NotifyLedger *
         }
     }
     return any_worked;
+}
+
+static void
+check_job_mails(Survey *survey, const NotifyContext *context, const NotifyLedger *ledger,
+                const GPtrArray *working)
+{
+    g_autoptr(QSectionConfig) config = backup_jobs_read(survey->cfs, nullptr);
+    g_autoptr(GPtrArray) jobs = config != nullptr ? backup_jobs_list(config) : g_ptr_array_new();
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(nullptr);
+
+    for (guint i = 0; i < jobs->len; i++) {
+        g_autoptr(GHashTable) given = backup_job_options(jobs->pdata[i]);
+        g_autoptr(GHashTable) options = backup_options_merge(given, defaults, nullptr);
+        g_auto(GStrv) mailto = backup_options_mailto(options);
+
+        if (mailto != nullptr && q_section_get_bool(jobs->pdata[i], "enabled", true)
+            && !notify_mailto_works(context, ledger->targets, working, mailto)) {
+            FOUND(survey, FINDING_JOB_MAIL_UNDELIVERED, .job = q_section_id(jobs->pdata[i]));
+        }
+    }
 }
 
 static void
@@ -63,6 +85,7 @@ check_routes(Survey *survey, const NotifyContext *context, const NotifyLedger *l
     if (lost->len > 0) {
         FOUND(survey, FINDING_ALERTS_UNDELIVERED, .subject = lost->str, .name = target);
     }
+    check_job_mails(survey, context, ledger, working);
 }
 
 void

@@ -78,14 +78,15 @@ is_enabled(const QSection *job)
     return q_section_get_bool(job, "enabled", true);
 }
 
-/* Returns: (nullable): the first enabled job that saves the configuration */
+/* Returns: (nullable): the first job that will save the configuration again */
 static const QSection *
-find_config_job(const QSectionConfig *config)
+find_config_job(const QSectionConfig *config, int64_t now_s)
 {
     g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
 
     for (guint i = 0; i < jobs->len; i++) {
-        if (is_enabled(jobs->pdata[i]) && backup_job_saves_config(jobs->pdata[i])) {
+        if (is_enabled(jobs->pdata[i]) && backup_job_saves_config(jobs->pdata[i])
+            && backup_job_next(q_section_get(jobs->pdata[i], "schedule", ""), now_s) != 0) {
             return jobs->pdata[i];
         }
     }
@@ -101,7 +102,8 @@ advise_jobs(Survey *survey, const GPtrArray *backups)
     uint64_t version = 0;
     g_autofree char *text = cfs_read_or_empty(survey->cfs, BACKUP_JOBS_FILE, &version, nullptr);
     g_autoptr(QSectionConfig) config = q_section_config_parse(text ?: "");
-    const char *config_dir = find_config_job(config) == nullptr ? ADVISED_CONFIG_DIR : nullptr;
+    const char *config_dir =
+        find_config_job(config, survey->cluster->now_s) == nullptr ? ADVISED_CONFIG_DIR : nullptr;
     bool has_owners = cluster_version_at_least(survey->cfs, OWNERS_CLUSTER_VERSION);
     g_autoptr(GPtrArray) storages = g_ptr_array_new(); /* for each of @backups */
 
@@ -110,6 +112,7 @@ advise_jobs(Survey *survey, const GPtrArray *backups)
     }
     bool needs_storage = g_ptr_array_find(storages, nullptr, nullptr);
     for (guint i = 0; i < backups->len; i++) {
+        const BackupAge *backup = backups->pdata[i];
         const QSection *storage = needs_storage ? nullptr : storages->pdata[i];
         guint first = 0; /* of the VMs that get this storage */
 
@@ -118,8 +121,8 @@ advise_jobs(Survey *survey, const GPtrArray *backups)
                                          : g_strdup_printf("daily-%" PRIu64 "-%u", version, first);
         const char *retention =
             storage ? q_section_get(storage, "prune-backups", nullptr) : nullptr;
-        FOUND(survey, FINDING_NO_BACKUP_JOB, ((const BackupAge *)backups->pdata[i])->vmid,
-              .job = id, .storage = storage != nullptr ? q_section_id(storage) : ADVISED_STORAGE,
+        FOUND(survey, FINDING_NO_BACKUP_JOB, backup->vmid, .name = backup->ended_job, .job = id,
+              .storage = storage != nullptr ? q_section_id(storage) : ADVISED_STORAGE,
               .file = first == 0 ? config_dir : nullptr,
               .subject = has_owners ? retention ?: ADVISED_RETENTION : "keep-all=1",
               .cause = storage == nullptr           ? "no-storage"
@@ -131,7 +134,7 @@ advise_jobs(Survey *survey, const GPtrArray *backups)
 static bool
 is_up_to_date(const BackupAge *backup)
 {
-    return backup->is_selected && backup->last_s != 0 && backup->overdue_job == nullptr;
+    return backup->targets->len > 0 && backup->last_s != 0 && backup->overdue_job == nullptr;
 }
 
 static void
@@ -164,7 +167,7 @@ check_backup_ages(Survey *survey)
     for (guint i = 0; backups != nullptr && i < backups->len; i++) {
         const BackupAge *backup = backups->pdata[i];
 
-        if (survey->vms != nullptr && !backup->is_selected) {
+        if (survey->vms != nullptr && backup->options == nullptr) {
             g_ptr_array_add(unselected, (gpointer)backup);
         } else if (backup->overdue_job != nullptr
                    || (survey->vms != nullptr && !is_up_to_date(backup))) {
@@ -275,7 +278,7 @@ check_backup_jobs(Survey *survey)
             check_last_run(survey, q_section_id(jobs->pdata[i]));
         }
     }
-    const QSection *job = find_config_job(config);
+    const QSection *job = find_config_job(config, survey->cluster->now_s);
     if (job == nullptr) {
         FOUND(survey, FINDING_NO_CONFIG_BACKUP);
     } else if (!backup_has_config_success(survey->cfs)) {
