@@ -510,7 +510,7 @@ journey('cluster: synchronous replication, its state and its predictions', async
     lab('power', 'off', 'node1');
     await other.getByRole('button', { name: /^Show findings/ }).click();
     await main(other)
-        .getByText('VM 112 would lose writes in a failover: its replica is not in sync')
+        .getByText(/VM 110 would lose writes in a failover: its replica is not in sync.*The same applies to VM 112/s)
         .first()
         .waitFor({ state: 'attached' });
     await go(other, '/dc/replication');

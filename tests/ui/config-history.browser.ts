@@ -74,7 +74,8 @@ journey('the events of a VM and the summary, also in German', async (it) => {
     await events.getByRole('button', { name: 'Create 100' }).waitFor();
     assert.equal(await events.getByText('datacenter.cfg').count(), 0);
     await inspect(it, 'vm-events');
-    await go(it, '/dc/summary?since=1h');
+    // The hosts have this machine's uptime, and a boot within the period is an outage.
+    await go(it, '/dc/summary?since=5m');
     await it.getByText('No outage is recorded in this period.').waitFor();
     on('node1', 'sh', '-ec', 'qm start 100; kill -KILL "$(cat /run/qemu-server/100.pid)"');
     await eventually('the crash is recorded', () => on('node1', 'pvecm', 'events').includes('notice'));
