@@ -64,12 +64,6 @@ notify_findings_delay_end(NotifyFindings *findings, int quiet_ms)
     ((Condition *)findings->present->pdata[findings->present->len - 1])->quiet_ms = quiet_ms;
 }
 
-const NotifyEvent *
-notify_findings_event(const NotifyFindings *findings, guint index)
-{
-    return ((const Condition *)findings->present->pdata[index])->event;
-}
-
 void
 notify_findings_unknown(NotifyFindings *findings, const char *prefix)
 {

@@ -31,9 +31,6 @@ void notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms
  *  for @quiet_ms. If it returns earlier, nothing is reported. */
 void notify_findings_delay_end(NotifyFindings *findings, int quiet_ms);
 
-/** notify_findings_event: borrowed. @index: below the length of `present` */
-const NotifyEvent *notify_findings_event(const NotifyFindings *findings, guint index);
-
 /** notify_findings_unknown: conditions whose key starts with @prefix neither begin nor end. */
 void notify_findings_unknown(NotifyFindings *findings, const char *prefix);
 
