@@ -9,6 +9,7 @@ everything() {
     on "$1" sh -c 'ls -A /etc/corosync; ls -A /var/lib/quorate | grep -vxE "rrd|notify|decisions|decision-record"
         ls -R /mnt/shared /var/lib/vz
         cd /etc/pve && find . -type f ! -name ".*" ! -name lrm_status ! -name manager_status ! -path "./priv/notify-*" \
+            ! -path "./priv/claims/*" ! -name storage-media \
             -exec sha256sum {} +' | sort
 }
 # refused NODE PATTERN COMMAND…: fails with that, and all is as it was
@@ -129,8 +130,10 @@ refused node1 "*no such user ('ada@pve')*" pveum user tfa unlock ada@pve
 refused node1 "*no such user ('ada@pve')*" pveum user permissions ada@pve
 refused node1 "no such user ('ada@pve')" pveum passwd ada@pve
 refused node1 "*'lower' must be below 'upper'*" pvesh set /cluster/options --next-id lower=500,upper=100
-on node1 sh -c 'printf "user:j\366rg@pve:1:0:J\366rg:::::\r\nuser:ann@pve:1:2030-12-31:::::\r\n" > /etc/pve/user.cfg'
+on node1 sh -c 'printf "user:jörg@pve:1:0:Jörg:::::\r\nuser:ann@pve:1:2030-12-31:::::\r\n" > /etc/pve/user.cfg'
 is "$(on node1 pveum user list 2>&1)" "WARN: user.cfg: line *user:ann@pve*jörg@pve*" "a line of Windows makes a user, a wrong one is told"
+on node1 sh -c 'printf "user:j\366rg@pve:1:0:J\366rg:::::\r\n" > /etc/pve/user.cfg'
+refused node1 "*user.cfg is not UTF-8 in line 1*iconv*" pveum user list
 on node1 rm /etc/pve/user.cfg
 on node1 pvesh create /pools --poolid lab > /dev/null
 refused node1 "*there is no VM 4242*" pvesh set /pools --poolid lab --vms 4242

@@ -25,12 +25,12 @@ def pattern_of(line, variable):
 
 def main(page, mark, variable="…"):
     text = (pathlib.Path(__file__).parents[2] / "docs/guide" / page).read_text()
-    blocks = re.findall(r"(?:^```\n((?:[^`\n].*\n)+)```\n\n)?^```text\n((?s:.*?))^```", text, re.M)
+    blocks = re.findall(r"(?:^```\n((?:[^`\n].*\n)+)```\n\n)?^ *```text\n((?s:.*?))^ *```", text, re.M)
     (sample,) = (block for command, block in blocks if mark in command + block)
     output = sys.stdin.read().splitlines()
     rest = iter(output)
     for line in sample.splitlines():
-        if line != "…" and not any(re.search(pattern_of(line, variable) + r"\s*$", got) for got in rest):
+        if line.strip() != "…" and not any(re.search(pattern_of(line, variable) + r"\s*$", got) for got in rest):
             print(f"# {page} shows: {line}", *(f"#   {got}" for got in output), sep="\n")
             return 1
     return 0
