@@ -141,7 +141,9 @@ print_unplaced(JsonObject *answer)
 
         puts(line);
         print_replica(row, "  ");
-        print_verdicts(row, "  ");
+        if (q_json_bool(answer, "quorate", true)) { /* else no node is chosen */
+            print_verdicts(row, "  ");
+        }
     }
 }
 

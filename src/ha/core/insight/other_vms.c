@@ -43,10 +43,16 @@ static void
 add_down(JsonArray *rows, const HaWorld *world, const HaConfig *config)
 {
     const char *const fails[] = { config->node, nullptr };
-    JsonObject *statement = ha_statement_stays_down(
-        ha_sid_vmid(config->sid), ha_world_online(world, config->node) ? fails : nullptr,
-        is_managed(config) ? HA_DOWN_DISARMED : HA_DOWN_NOT_HA, nullptr);
+    bool is_online = ha_world_online(world, config->node);
+    HaDownCause cause = is_managed(config) ? HA_DOWN_DISARMED
+                        : is_online        ? HA_DOWN_NOT_HA
+                                           : HA_DOWN_ALREADY;
+    JsonObject *statement = ha_statement_stays_down(ha_sid_vmid(config->sid),
+                                                    is_online ? fails : nullptr, cause, nullptr);
 
+    if (cause == HA_DOWN_ALREADY) {
+        json_object_remove_member(statement, "remedy"); /* that is for HA resources */
+    }
     json_object_set_object_member(add_row(rows, config, "down"), "statement", statement);
 }
 

@@ -23,6 +23,7 @@ static const struct {
     [HA_DOWN_NO_REPLICA_LEFT] = { "no-replica-left" },
     [HA_DOWN_NO_STORAGE]      = { "no-storage" },
     [HA_DOWN_RULES]           = { "rules" },
+    [HA_DOWN_ALREADY]         = { "already-down",    "it is down already, because its node is offline" },
 };
 /* clang-format on */
 

@@ -20,6 +20,7 @@ typedef enum {
     HA_DOWN_NO_REPLICA_LEFT,
     HA_DOWN_NO_STORAGE,
     HA_DOWN_RULES,
+    HA_DOWN_ALREADY, /* it is outside HA, and its node is offline now */
 } HaDownCause;
 
 /** ha_statement_list: (transfer full): "a", "a and b", "a, b and c" */

@@ -571,6 +571,13 @@ test_other_vms(void)
 
     cluster_node(world, "node1")->online = false; /* HA recovers vm:100 on node2 first */
     check_others(world, "", "node3", "vm:103 down; vm:106 down", false);
+    g_autoptr(JsonObject) answer =
+        ask(world, (const char *[]){ "node3", nullptr }, nullptr, nullptr);
+    JsonObject *statement = q_json_object(
+        json_array_get_object_element(q_json_array(answer, "others"), 2), "statement");
+    g_assert_cmpstr(q_json_string(statement, "cause", ""), ==, "already-down");
+    g_assert_false(json_object_has_member(statement, "command"));
+    g_assert_false(json_object_has_member(statement, "remedy"));
     check_others(world, "node3", NULL,
                  "vm:100 suspended; vm:101 suspended; vm:103 down; vm:104 suspended; vm:106 down; "
                  "vm:107 suspended",
