@@ -44,6 +44,19 @@ add_lrm_facts(PlannedFacts *facts, CfsClient *cfs, const char *node)
     }
 }
 
+static bool
+has_runs(CfsClient *cfs, const char *node)
+{
+    g_autoptr(GPtrArray) runs = cfs_runs(cfs, 0, nullptr);
+
+    for (guint i = 0; runs != nullptr && i < runs->len; i++) {
+        if (g_str_equal(((const CfsRun *)runs->pdata[i])->node, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Until its command runs, an update has only put the node into maintenance. */
 static void
 add_update_facts(PlannedFacts *facts, const UpdateState *update, const char *node)
@@ -86,6 +99,7 @@ planned_work_read(CfsClient *cfs)
                                .left_s = q_json_int(member, "left_at", 0),
                                .is_starting = planned_work_is_starting(cfs, name->data) };
 
+        facts.has_runs = !facts.is_online && has_runs(cfs, name->data);
         add_lrm_facts(&facts, cfs, name->data);
         add_update_facts(&facts, update, name->data);
         add_shutdown_facts(&facts, cfs, record, name->data);

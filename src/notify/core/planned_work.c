@@ -41,8 +41,9 @@ planned_work_decide(const PlannedFacts *facts)
     if (facts->goes_down && is_within(facts, facts->reported_s, PLANNED_ABSENCE_S)) {
         return PLANNED_SHUTDOWN;
     }
-    /* Without the time of its departure, the absence of a node could not be limited. */
-    if (!facts->is_online && facts->left_s == 0) {
+    /* Without the time of its departure, the absence of a node could not be limited.
+     * A node that leaves unannounced with running VMs has failed, whatever its work. */
+    if (!facts->is_online && (facts->left_s == 0 || facts->has_runs)) {
         return PLANNED_NONE;
     }
     if (is_in_update(facts)) {

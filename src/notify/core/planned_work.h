@@ -28,6 +28,7 @@ typedef struct {
     bool is_online;
     int64_t left_s; /* when the offline node left */
     bool is_starting;
+    bool has_runs; /* a VM is recorded as running on the offline node */
 
     /* Its LRM's last status, which changes with its mode and with each migration. */
     int64_t reported_s;

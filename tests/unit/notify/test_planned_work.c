@@ -26,6 +26,8 @@ test_decide(void)
         { "maintenance",              PLANNED_MAINTENANCE, { .is_online = true, .is_in_maintenance = true, .reported_s = AGO(3599) } },
         { "a forgotten maintenance",  PLANNED_NONE,        { .is_online = true, .is_in_maintenance = true, .reported_s = AGO(3600) } },
         { "off in maintenance",       PLANNED_MAINTENANCE, { .left_s = AGO(599), .is_in_maintenance = true, .reported_s = AGO(900) } },
+        { "with running VMs",         PLANNED_NONE,        { .left_s = AGO(1), .has_runs = true, .is_in_maintenance = true, .reported_s = AGO(900) } },
+        { "with them in an update",   PLANNED_NONE,        { .left_s = AGO(1), .has_runs = true, .update_began_s = AGO(70), .update_timeout_s = 7200 } },
         { "for too long",             PLANNED_NONE,        { .left_s = AGO(600), .is_in_maintenance = true, .reported_s = AGO(900) } },
         { "since an unknown time",    PLANNED_NONE,        { .is_in_maintenance = true, .reported_s = AGO(900) } },
         { "a long update",            PLANNED_UPDATE,      { .is_online = true, .update_began_s = AGO(20000), .update_timeout_s = 7200, .reported_s = AGO(7000) } },
