@@ -11,9 +11,10 @@
 
 constexpr int64_t INTERVAL_S = 60;
 constexpr int64_t TURN_S = 120;  /* that a node leaves each online node before it to send */
-constexpr int64_t RETRY_S = 600; /* after a task; also how late the first summary may be */
+constexpr int64_t RETRY_S = 600; /* after a task */
 
 typedef struct {
+    int64_t set_s;            /* when the options were last changed */
     int64_t sent_s;           /* of the last summary, when the ledger was last read; 0: none */
     int64_t due_s, started_s; /* of this node's last task */
 } Schedule;
@@ -48,11 +49,29 @@ read_sent(CfsClient *cfs, Schedule *schedule, GError **error)
 }
 
 static int64_t
-next_s(const Calendar *calendar, const Schedule *schedule, int64_t now_s)
+options_time_s(CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, "", nullptr);
+
+    for (guint i = 0; entries != nullptr && i < entries->len; i++) {
+        const CfsEntry *entry = entries->pdata[i];
+
+        if (g_str_equal(entry->name, DATACENTER_FILE)) {
+            return MIN(entry->mtime_s, q_clock_wall_s());
+        }
+    }
+    return q_clock_wall_s();
+}
+
+/* All nodes find the same time, which is the ID of the summary. The first one may be due in the
+ * minute in which the schedule was set. */
+static int64_t
+next_s(const Calendar *calendar, const Schedule *schedule)
 {
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
 
-    return calendar_next(calendar, schedule->sent_s ?: now_s - RETRY_S, zone) ?: INT64_MAX;
+    return calendar_next(calendar, schedule->sent_s ?: schedule->set_s - INTERVAL_S, zone)
+               ?: INT64_MAX;
 }
 
 static bool
@@ -80,19 +99,18 @@ run_schedule(JobRun *run, GError **error)
     if (calendar == nullptr) {
         return q_prefix_error(error, "summary-schedule: ");
     }
+    schedule->set_s = options_time_s(run->cfs);
     int64_t now_s = q_clock_wall_s() - delay_s(run->cfs);
-    if ((run->is_resumed || next_s(calendar, schedule, now_s) <= now_s)
+    if ((run->is_resumed || next_s(calendar, schedule) <= now_s)
         && !read_sent(run->cfs, schedule, error)) {
         return false;
     }
-    int64_t due_s = next_s(calendar, schedule, now_s);
+    int64_t due_s = next_s(calendar, schedule);
     if (due_s > now_s) {
         run->again_ms = MIN(due_s - now_s, INTERVAL_S) * 1000;
         return true;
     }
-    /* Before the first summary, the due time of a frequent schedule moves with the clock. */
-    if ((due_s == schedule->due_s || schedule->sent_s == 0)
-        && ABS(now_s - schedule->started_s) < RETRY_S) {
+    if (due_s == schedule->due_s && ABS(now_s - schedule->started_s) < RETRY_S) {
         return true;
     }
     schedule->due_s = due_s;

@@ -104,5 +104,5 @@ ok "the user of one VM sees only its changes"
 
 summaries() { on node2 pvesh get /cluster/notifications/history --output-format json | jq 'map(select(.type == "summary")) | length'; }
 is "$(refused pvesh set /cluster/options --summary-schedule 25:00)" "*summary-schedule*" "a bad schedule is refused"
-on node1 pvesh set /cluster/options --summary-schedule "$(date -u -d '1 minute ago' '+%H:%M UTC')"
+on node1 pvesh set /cluster/options --summary-schedule "$(date -u '+%H:%M:%S UTC')"
 soon 60 1 "the summary is sent when it is due" summaries
