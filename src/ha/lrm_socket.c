@@ -1,6 +1,7 @@
 #include "ha/lrm_socket.h"
 #include <string.h>
 #include <sys/stat.h>
+#include "guest/node/crash.h"
 #include "base/sorted.h"
 #include "cfs/client/generation_json.h"
 #include "ha/world/mirror.h"
@@ -52,6 +53,7 @@ op_shutdown(CfsRequest *request, gpointer data)
         return;
     }
     g_ptr_array_add(socket->waiting, request);
+    guest_host_shutdown_report(reboot);
     lrm_shutdown(socket->lrm, ha_host_env(socket->host),
                  reboot ? HA_SHUTDOWN_REBOOT : HA_SHUTDOWN_POWEROFF);
     ha_host_step_soon(socket->host);

@@ -1,5 +1,6 @@
 /* quorate-lrmd: the local resource manager; holds this node's lease and ends its guests in time. */
 #include <stdlib.h>
+#include "guest/node/crash.h"
 #include "guest/node/steward.h"
 #include "ha/core/insight/world_view.h"
 #include "ha/core/lrm/lrm.h"
@@ -82,6 +83,9 @@ terminate(HaEnv *env, gpointer data)
         lrm_restart(daemon->lrm, env);
         return false;
     }
+    if (plan != Q_HOST_STAYS) {
+        guest_host_shutdown_report(plan == Q_HOST_REBOOTS);
+    }
     /* No LRM follows, so an exit with the lease held would reset the host. */
     lrm_shutdown(daemon->lrm, env, kinds[plan]);
     return true;
@@ -99,6 +103,7 @@ on_logind(QHostPlan plan, gpointer data)
     } else {
         q_notice("logind announces a %s", plan == Q_HOST_REBOOTS ? "reboot" : "power-off");
         daemon->announced = true;
+        guest_host_shutdown_report(plan == Q_HOST_REBOOTS);
         lrm_shutdown(daemon->lrm, ha_host_env(daemon->host), kinds[plan]);
     }
     ha_host_step_soon(daemon->host);

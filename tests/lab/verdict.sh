@@ -33,8 +33,8 @@ done
 soon 60 at-risk "and /metrics follows" metric
 is "$(scrape node2 "$token")" '*quorate_verdict_kinds{*kind="vm-unprotected",severity="warning"} 1*' "with the kind"
 is "$(on node1 pvecm verdict --evidence 1)" "* 100 *running on node1, * s ago*" "the verdict lists its evidence on request"
-on node1 sh -c 'kill -KILL "$(cat /run/qemu-server/100.pid)"'
-soon 60 "qm start 100" "a VM that has crashed is named" finding vm-down command
+unit node1 stop quorate-lrmd && on node1 sh -c 'kill -KILL "$(cat /run/qemu-server/100.pid)"' && unit node1 start quorate-lrmd
+soon 60 "qm start 100" "a VM that has crashed is named, also if no daemon has seen that" finding vm-down command
 on node1 qm start 100 > /dev/null
 same "$(finding vm-down)" "" "until it runs"
 soon 60 100 "and is unprotected again" finding vm-unprotected vmid

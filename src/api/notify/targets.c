@@ -302,7 +302,7 @@ values_run(ApiCall *call, const void *data, GError **error)
         "ha-held",      "quorum",         "storage",      "link",           "redundancy",
         "replica-age",  "certificate",    "node-down",    "node-condition", "vm-paused",
         "vm-crashed",   "rolling-update", "replica-sync", "vm-locked",      "backup-age",
-        "disk-corrupt", "disk-fault",     "summary"
+        "disk-corrupt", "disk-fault",     "summary",      "vm-down"
     };
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;

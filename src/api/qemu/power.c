@@ -1,5 +1,6 @@
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/config/down.h"
 #include "guest/config/record.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
@@ -198,7 +199,15 @@ start_run(ApiCall *call, const void *data, GError **error)
     if (request_ha(call, args->vmid, -1, &done, error)) {
         return result(done);
     }
-    return result(prepare_guest(call, args, &guest, error) && guest_start(&guest, error));
+    if (!prepare_guest(call, args, &guest, error)) {
+        return nullptr;
+    }
+    g_autoptr(GError) failure = nullptr;
+    done = guest_start(&guest, &failure);
+    if (!done && args->automatic) {
+        guest_down_note_start(guest.cfs, args->vmid, failure->message);
+    }
+    return result(done || q_propagate_error(error, &failure));
 }
 
 #define POWER_ROW(verb_path, text, rows, type, preparing, running)                                 \

@@ -47,8 +47,10 @@ guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GError **e
 void
 guest_record_note_down(CfsClient *cfs, uint32_t vmid, const GuestRecord *record)
 {
-    if (record->kind == GUEST_RECORD_DEAD && !q_is_hold_id(record->start_id)) {
-        guest_down_record(cfs, vmid, record->node, GUEST_DOWN_WITH_NODE);
+    if (record->kind != GUEST_RECORD_NONE && record->kind != GUEST_RECORD_OTHERS
+        && !q_is_hold_id(record->start_id)) {
+        guest_down_note_end(cfs, vmid, record->node, record->start_id,
+                            record->kind == GUEST_RECORD_DEAD);
     }
 }
 
@@ -88,6 +90,11 @@ guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError 
     /* Without the record another node may start the VM, so no write of this start may be left. */
     if (!guest_writes_end(vmid, WRITES_WAIT_MS, error)) {
         return q_prefix_error(error, "VM %u: ", vmid);
+    }
+    g_auto(GuestRecord) record = {};
+    if (!q_is_hold_id(start_id) && guest_record_read(cfs, vmid, &record, nullptr)
+        && g_strcmp0(record.start_id, start_id) == 0) {
+        guest_record_note_down(cfs, vmid, &record);
     }
     cfs_txn_if_run(txn, vmid, start_id);
     cfs_txn_run_clear(txn, vmid);

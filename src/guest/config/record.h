@@ -23,8 +23,8 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestRecord, guest_record_clear)
 
 bool guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GError **error);
 
-/** guest_record_note_down: call it for a record that is removed or replaced. If its VM went down
- *  with its node, down.h remembers that. */
+/** guest_record_note_down: for a record that is replaced; the next two call it themselves. If
+ *  nobody has requested the end of its run, down.h remembers that. */
 void guest_record_note_down(CfsClient *cfs, uint32_t vmid, const GuestRecord *record);
 
 /** guest_record_void: S57: removes a record that was read as dead, on condition that it still is.

@@ -1,6 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client/queries.h"
+#include "guest/config/down.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/operation/operation.h"
 #include "sys/file.h"
@@ -184,6 +185,7 @@ settle_target(CfsClient *cfs, const CfsRun *run)
         GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
         q_warn("VM %u was handed over to this node, but cannot run: %s", run->vmid, error->message);
         guest_kill(&call, NULL);
+        guest_down_note_start(cfs, run->vmid, error->message);
         tell_source(run->vmid, state, "failed", error->message);
         return;
     }

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
+#include "guest/config/down.h"
+#include "guest/qemu/kill_mark.h"
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
 #include "guest/device/agent.h"
@@ -728,6 +730,7 @@ incoming(Target *target, GError **error)
     }
     bool arrived = false;
     if (check_record(target, error) && begin_listening(target, error)) {
+        guest_end_unmark(call->vmid);
         /* After post-copy's switch, the source cannot be a replica yet. */
         if (call->protect != NULL && !target->job->postcopy) {
             target->expected = call->protect->expect(call, true);
@@ -742,6 +745,9 @@ incoming(Target *target, GError **error)
     if (!arrived) {
         if (target->broken_ms == 0 || target->view.fate == MIGRATION_TARGET) {
             tidy_up(target);
+        }
+        if (target->view.fate == MIGRATION_TARGET) {
+            guest_down_note_start(call->cfs, call->vmid, "its migration failed after the handover");
         }
         if (target->config != NULL && target->view.fate == MIGRATION_SOURCE) {
             guest_cloudinit_leave(call, target->config);

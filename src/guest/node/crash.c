@@ -91,51 +91,47 @@ guest_crash_cause(int status, bool oom, const char *output)
     return g_string_free(text, FALSE);
 }
 
-typedef struct {
-    uint32_t vmid;
-    NotifyEvent *event; /* (nullable) */
-} Crash;
-
 static gpointer
 submit(gpointer data)
 {
-    g_autofree Crash *crash = data;
-    g_autoptr(NotifyEvent) event = crash->event;
+    NotifyEvent *event = data;
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-lrmd", NULL);
-    g_autoptr(GError) error = NULL;
 
-    if (cfs != nullptr && !guest_running(crash->vmid)) {
-        guest_down_record(cfs, crash->vmid, cfs_client_node(cfs), GUEST_DOWN_CRASHED);
-    }
-    if (cfs != NULL && event != nullptr) {
+    if (cfs != NULL && notify_event_field(event, "silent") == nullptr) {
         cfs_log(cfs, LOG_ERR, "qemu", "root@pam", event->title);
     }
-    if (event != nullptr && !notify_submit(event, &error)) {
-        q_warn("%s", error->message);
-    }
+    guest_down_submit(cfs, event);
     return NULL;
 }
 
-static NotifyEvent *
-event_new(uint32_t vmid, const char *cause)
+static void
+submit_in_thread(NotifyEvent *event, bool notifies)
 {
-    g_autofree char *node = q_node_name();
-    g_autofree char *id = g_strdup_printf("%u", vmid);
-    g_autofree char *title =
-        g_strdup_printf("QEMU of VM %u on node '%s' ended unexpectedly: %s", vmid, node, cause);
-    g_autofree char *body = g_strdup_printf("%s.\nHA restarts the VM if it is an HA resource. The "
-                                            "node's kernel log may have details.\n",
-                                            title);
-    NotifyEvent *event = notify_event_new("vm-crashed", node, NOTIFY_ERROR, title, body);
-
-    notify_event_set_field(event, "vmid", id);
-    return event;
+    notify_event_set_field(event, "silent", notifies ? nullptr : "1");
+    notify_stamp(event);
+    g_thread_unref(g_thread_new("crash-report", submit, event));
 }
 
 void
 guest_crash_report(uint32_t vmid, const char *cause, bool notifies)
 {
-    Crash crash = { vmid, notifies ? event_new(vmid, cause) : nullptr };
+    submit_in_thread(guest_down_crash_event(vmid, cause), notifies);
+}
 
-    g_thread_unref(g_thread_new("crash-report", submit, g_memdup2(&crash, sizeof crash)));
+void
+guest_host_shutdown_report(bool reboots)
+{
+    g_autofree char *node = q_node_name();
+    g_autofree char *title =
+        g_strdup_printf("%s begins an orderly %s", node, reboots ? "reboot" : "shutdown");
+    NotifyEvent *event = notify_event_new("node-shutdown", node, NOTIFY_INFO, title, "");
+    g_autoptr(GArray) vmids = guest_list_running();
+    g_autoptr(GString) vms = g_string_new(nullptr);
+
+    for (guint i = 0; i < vmids->len; i++) {
+        g_string_append_printf(vms, "%s%u", i > 0 ? "," : "", g_array_index(vmids, uint32_t, i));
+    }
+    notify_event_set_field(event, "action", reboots ? "reboot" : "shutdown");
+    notify_event_set_field(event, "vms", vms->len > 0 ? vms->str : nullptr);
+    submit_in_thread(event, false);
 }

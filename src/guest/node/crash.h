@@ -17,6 +17,10 @@ char *guest_crash_cause(int status, bool oom, const char *output);
 /** guest_crash_output: (transfer full) (nullable): the end of what the VM's QEMU printed */
 char *guest_crash_output(uint32_t vmid);
 
-/** guest_crash_report: records that the VM is down, and with @notifies logs and notifies that, in a
- *  thread of its own */
+/** guest_crash_report: records the event, and with @notifies logs and delivers it, in a thread of
+ *  its own */
 void guest_crash_report(uint32_t vmid, const char *cause, bool notifies);
+
+/** guest_host_shutdown_report: likewise records that the running VMs will stop with the host, so
+ *  that the summary does not take that for a failure */
+void guest_host_shutdown_report(bool reboots);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/config/cluster_shutdown.h"
+#include "guest/config/down.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
 #include "guest/core/drive.h"
@@ -218,6 +219,7 @@ is_ready(const Boot *boot, Entry *entry)
     }
     if (!entry->waits && (why->code != Q_ERROR_BUSY || boot->waited_s > DELAY_S)) {
         q_notice("VM %u: the start at boot waits for its storage: %s", entry->vmid, why->message);
+        guest_down_note_start(boot->cfs, entry->vmid, nullptr);
         entry->waits = true;
     }
     return false;

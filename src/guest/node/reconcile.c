@@ -121,7 +121,6 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     if (!guest_record_read(cfs, run->vmid, &record, error)) {
         return;
     }
-    guest_record_note_down(cfs, run->vmid, &record);
     if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
         gate_tidy(GATE_UNGUARDED, run->vmid);
         gate_tidy(run->guard, run->vmid);

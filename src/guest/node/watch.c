@@ -200,6 +200,17 @@ take_status(Watched *guest, const char *status)
     }
 }
 
+/* The mark of the VM belongs to a later start, if there is one. */
+static void
+expect_end(const Watched *guest)
+{
+    GuestProcess now;
+
+    if (!guest_process(guest->vmid, &now) || now.pid == guest->process.pid) {
+        guest_end_request(guest->vmid);
+    }
+}
+
 /* @data: (nullable): of the SHUTDOWN event; NULL if that came while no LRM was listening */
 static void
 take_shutdown(Watched *guest, JsonObject *data)
@@ -212,6 +223,9 @@ take_shutdown(Watched *guest, JsonObject *data)
     }
     guest->state.phase = HA_GUEST_PAUSED;
     guest->is_expected = guest->is_expected || !q_is_word_of("host-signal host-error", reason);
+    if (guest->is_expected) {
+        expect_end(guest);
+    }
     end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
 }
 
@@ -350,8 +364,12 @@ read_rest(Watched *guest)
 static void
 report_crash(GuestWatch *watch, uint32_t vmid, int status)
 {
-    /* A later start has replaced the output. */
-    g_autofree char *output = guest_running(vmid) ? NULL : guest_crash_output(vmid);
+    bool runs_again = guest_running(vmid); /* then the output and the mark are of the new run */
+
+    if (!runs_again && guest_end_notice(vmid) == GUEST_END_CRASHED) {
+        return; /* reported with the removal of its run record */
+    }
+    g_autofree char *output = runs_again ? NULL : guest_crash_output(vmid);
     g_autofree char *cause =
         guest_crash_cause(status, guest_oom_kills() > watch->oom_kills[1], output);
     guint now_s = (guint)(q_clock_boot_ms() / 1000);
@@ -373,8 +391,9 @@ report_if_crashed(Watched *guest)
     bool was_started = guest_start_mark_take(&guest->process);
 
     read_rest(guest);
-    if (!guest_kill_is_marked(&guest->process) && !guest->is_expected
-        && (guest->has_run || was_started)) {
+    if (guest_kill_is_marked(&guest->process) || guest->is_expected) {
+        expect_end(guest);
+    } else if (guest->has_run || was_started) {
         report_crash(guest->watch, guest->vmid, status);
     }
 }

@@ -9,6 +9,7 @@
 #include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/frozen.h"
+#include "guest/qemu/kill_mark.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/nfs_writes.h"
@@ -230,7 +231,10 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtr
                                 start_id, build_run_update, &run, &failed)
         || (g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
             && was_committed_after_all(call, start_id))) {
-        guest_record_note_down(call->cfs, call->vmid, record); /* the start may still fail */
+        if (!guest_is_guarded(call)) { /* a failover does it after the start */
+            guest_record_note_down(call->cfs, call->vmid, record);
+        }
+        guest_end_request(call->vmid); /* until its QEMU is set up */
         return true;
     }
     return q_propagate_error(error, &failed);

@@ -48,6 +48,9 @@ clear_record(const GuestCall *call, GError **error)
     }
     bool is_ours = record.kind == GUEST_RECORD_OURS;
     if (is_ours && !guest_record_remove(call->cfs, call->vmid, record.start_id, error)) {
+        if (guest_end_notice(call->vmid) == GUEST_END_REQUESTED) {
+            guest_down_keep_stop(call->vmid, record.start_id);
+        }
         return false;
     }
     guest_hook_end_run(call, is_ours);
@@ -212,6 +215,7 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
     if (!guest_check_frozen_killable(call->vmid, error)) {
         return false;
     }
+    guest_end_request(call->vmid);
     if (running && !guest_is_frozen(call->vmid)) {
         guest_hook(call, "pre-stop", NULL);
         end_process(call, &process, call->timeout_s > 0 ? call->timeout_s : STOP_S);
@@ -240,6 +244,7 @@ guest_kill(const GuestCall *call, GError **error)
 {
     GuestProcess process;
 
+    guest_end_request(call->vmid);
     if (guest_process(call->vmid, &process)) {
         guest_process_signal(&process, SIGKILL);
         guest_process_wait(&process, KILL_MS);
@@ -397,6 +402,18 @@ guest_check_can_reboot(uint32_t vmid, GError **error)
                           "VM %u is busy with %s: try again when that has finished", vmid, copy);
 }
 
+static bool
+start_again(const GuestCall *call, GError **error)
+{
+    g_autoptr(GError) failure = nullptr;
+
+    if (guest_start(call, &failure)) {
+        return true;
+    }
+    guest_down_note_start(call->cfs, call->vmid, failure->message);
+    return q_propagate_error(error, &failure);
+}
+
 bool
 guest_reboot(const GuestCall *call, GError **error)
 {
@@ -417,7 +434,7 @@ guest_reboot(const GuestCall *call, GError **error)
                    error, Q_ERROR_CONFLICT,
                    "another task has stopped or migrated VM %u meanwhile: not starting it again",
                    call->vmid))
-           && guest_start(&start, error);
+           && start_again(&start, error);
 }
 
 /* ------------------------------------------------------------------ reset, pause, resume */

@@ -105,6 +105,7 @@ check_not_running(const GuestCall *call, GError **error)
         return q_set_error(error, Q_ERROR_EXISTS, "VM %u already running", call->vmid);
     }
     guest_say(call, "the VM has powered off; stopping its QEMU");
+    guest_end_request(call->vmid);
     guest_process_signal(&process, SIGKILL);
     return guest_process_wait(&process, GUEST_PROOF_MS)
            || q_set_error(error, Q_ERROR_TIMEOUT, "process %d of VM %u does not end", process.pid,
@@ -567,6 +568,7 @@ guest_undo_start(const GuestCall *call, const char *outside)
     g_autoptr(GError) error = NULL;
     GuestProcess process;
 
+    guest_end_request(call->vmid);
     if (guest_process(call->vmid, &process)) {
         guest_process_signal(&process, SIGKILL);
         guest_process_wait(&process, GUEST_PROOF_MS);
@@ -883,7 +885,11 @@ start_inside(Start *start, GError **error)
         guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
     }
-    if (!run(start, error)) {
+    bool runs = run(start, error);
+    if (guest_is_guarded(call)) {
+        guest_record_note_down(call->cfs, call->vmid, &record);
+    }
+    if (!runs) {
         return false;
     }
     guest_hook_begin_run(call);

@@ -1,4 +1,5 @@
 #include "guest/power/start_task.h"
+#include "guest/config/down.h"
 #include "guest/operation/operation.h"
 #include "sys/log.h"
 #include "task/task.h"
@@ -24,9 +25,11 @@ guest_start_by_task(const GuestCall *call)
     json_object_set_int_member(arguments, "automatic", 1);
     /* A power cut, or a killed backup in stop mode, leaves the VM locked. */
     operation_end(operation_begin_within(&quiet, OPERATION_CLEANUP, 0, NULL));
+    guest_down_note_start(call->cfs, vmid, nullptr); /* the task may die */
     g_autofree char *upid = task_start(&spec, &error);
     if (upid == NULL) {
         q_warn("VM %u: cannot be started: %s", vmid, error->message);
+        guest_down_note_start(call->cfs, vmid, error->message);
     } else {
         q_info("VM %u: started at boot: %s", vmid, upid);
     }

@@ -1,5 +1,6 @@
 #include "guest/qemu/kill_mark.h"
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "sys/clock.h"
@@ -73,6 +74,7 @@ guest_start_mark(uint32_t vmid)
     mkdir(START_DIR, 0700);
     unlink(path);
     (void)!symlink(target, path); /* without it, an early crash is not reported */
+    guest_end_unmark(vmid);
 }
 
 void
@@ -80,6 +82,7 @@ guest_start_unmark(uint32_t vmid)
 {
     GuestProcess process;
 
+    guest_end_request(vmid);
     if (guest_process(vmid, &process)) {
         guest_kill_mark(process.pid); /* the LRM may have taken the other mark already */
         guest_start_mark_take(&process);
@@ -116,4 +119,48 @@ guest_start_mark_take(const GuestProcess *process)
     g_autofree char *path = start_mark_path(process->pid);
 
     return unlink(path) == 0;
+}
+
+/* ------------------------------------------------------------------ ends */
+
+/* A mark is a symbolic link named after the VM ID. */
+#define END_DIR Q_RUN_DIR "/ended"
+#define END_REQUESTED "requested"
+
+static char *
+end_mark_path(uint32_t vmid)
+{
+    mkdir(END_DIR, 0700);
+    return g_strdup_printf(END_DIR "/%u", vmid);
+}
+
+void
+guest_end_unmark(uint32_t vmid)
+{
+    g_autofree char *path = end_mark_path(vmid);
+
+    unlink(path);
+}
+
+void
+guest_end_request(uint32_t vmid)
+{
+    g_autofree char *path = end_mark_path(vmid);
+    g_autofree char *next = g_strdup_printf("%s.%d", path, (int)gettid());
+
+    /* A reader must find no gap. Without the mark, the stop is reported as a crash. */
+    (void)!symlink(END_REQUESTED, next);
+    rename(next, path);
+}
+
+GuestEnd
+guest_end_notice(uint32_t vmid)
+{
+    g_autofree char *path = end_mark_path(vmid);
+    g_autofree char *mark =
+        symlink("crashed", path) != 0 ? g_file_read_link(path, nullptr) : nullptr;
+
+    return mark == nullptr                    ? GUEST_END_UNNOTICED
+           : g_str_equal(mark, END_REQUESTED) ? GUEST_END_REQUESTED
+                                              : GUEST_END_CRASHED;
 }

@@ -28,3 +28,17 @@ void guest_start_unmark(uint32_t vmid);
 GArray *guest_start_marks(void);
 
 bool guest_start_mark_take(const GuestProcess *process); /* removes it; false: it has none */
+
+/*
+ * How a VM's last run on this node has ended, for the process that removes its run record, however
+ * much later that is. A run without a mark has crashed unnoticed.
+ */
+
+typedef enum : uint8_t { GUEST_END_UNNOTICED, GUEST_END_REQUESTED, GUEST_END_CRASHED } GuestEnd;
+
+void guest_end_request(uint32_t vmid); /* before QEMU is stopped */
+void guest_end_unmark(uint32_t vmid);  /* when a new QEMU is set up */
+
+/** guest_end_notice: marks a crash, unless the run has a mark. Returns: the earlier state, so only
+ *  one caller gets GUEST_END_UNNOTICED */
+GuestEnd guest_end_notice(uint32_t vmid);

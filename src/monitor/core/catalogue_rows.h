@@ -89,7 +89,8 @@ ROW(HA_FROZEN, "ha-waiting/frozen", WARNING, "HA would not restart VM {vmid}: {r
 ROW(HA_NOT_LEFT, "ha-waiting/maintenance", WARNING, "VM {vmid} has not left node '{node}': {reason}", EXPLAIN)
 ROW(VM_NOT_RUNNING, "vm-not-running", WARNING, "VM {vmid} should run, but does not", EXPLAIN,
     .implied_by = "ha-error ha-held ha-waiting", .flags = ALLOWS_UPDATE)
-ROW(VM_DOWN, "vm-down", WARNING, "VM {vmid} is not running: [{cause=crash}its QEMU has crashed on {node}|it went down with {node}]",
+ROW(VM_DOWN, "vm-down", WARNING,
+    "VM {vmid} is not running: [{cause=crash}its QEMU has crashed on {node}|{cause=start}its automatic start on {node} has not succeeded|it went down with {node}]",
     "If it is to stay off, run on {target}: qm stop {vmid}", "qm start {vmid}", "{target}", .identity = "", .flags = ALLOWS_UPDATE)
 /* A start elsewhere would run the VM twice if its node is only unreachable, so that is not the command. */
 ROW(VM_DOWN_OFFLINE, "vm-down/offline", WARNING, "VM {vmid} went down with {node}, unless that node is only unreachable",

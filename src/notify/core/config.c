@@ -433,8 +433,9 @@ notify_config_route(const NotifyConfig *config, const NotifyEvent *event, GTimeZ
 {
     g_autoptr(GPtrArray) matchers = notify_config_sections(config, NOTIFY_MATCHER);
     GPtrArray *names = g_ptr_array_new();
+    bool is_silent = notify_event_field(event, "silent") != nullptr; /* only for the history */
 
-    for (guint i = 0; i < matchers->len; i++) {
+    for (guint i = 0; !is_silent && i < matchers->len; i++) {
         const QSection *matcher = matchers->pdata[i];
         g_autoptr(GError) error = NULL;
 

@@ -255,6 +255,10 @@ test_route(void)
 
     g_assert_cmpstrv(targets, STRINGS("on", "missing", "mail-to-root"));
     g_assert_cmpuint(warnings->len, ==, 1);
+
+    notify_event_set_field(event, "silent", "1");
+    g_auto(GStrv) none = notify_config_route(config, event, zone, nullptr);
+    g_assert_null(none[0]);
 }
 
 /* ------------------------------------------------------------------ requests */

@@ -151,7 +151,7 @@ export const deFindings: Record<string, Wording> = {
     'ha-waiting/maintenance': ['VM {vmid} hat {node} nicht verlassen: {reason}', EXPLAIN],
     'vm-not-running': ['VM {vmid} sollte laufen, läuft aber nicht', EXPLAIN],
     'vm-down': [
-        'VM {vmid} läuft nicht: [{cause=crash}Ihr QEMU ist auf {node} abgestürzt|Sie ist mit {node} ausgefallen]',
+        'VM {vmid} läuft nicht: [{cause=crash}Ihr QEMU ist auf {node} abgestürzt|{cause=start}Ihr automatischer Start auf {node} ist nicht gelungen|Sie ist mit {node} ausgefallen]',
         'Wenn sie aus bleiben soll, führen Sie auf {target} aus: qm stop {vmid}',
     ],
     'vm-down/offline': [
@@ -671,6 +671,7 @@ export const deFindings: Record<string, Wording> = {
 
 const WHY_DOWN = {
     'not-ha': 'sie ist nicht durch HA geschützt',
+    'already-down': 'sie ist bereits ausgefallen, weil ihr Knoten offline ist',
     disarmed: 'HA ist entschärft',
     'no-master': 'auf keinem übrigen Knoten arbeitet quorate-crmd',
     error: 'sie ist im HA-Zustand error',
