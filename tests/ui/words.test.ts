@@ -71,8 +71,8 @@ test('every state that the API gives a service has a shape and a word', () => {
 });
 
 test('what is retold of the manager is what its source says', () => {
-    const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/admission_statements', 'insight/statement', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
-    const code = [...files, 'monitor/checks/cluster/host_conditions.c', 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
+    const files = ['insight/event_sentence', 'model/event', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/admission_statements', 'insight/statement', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
+    const code = [...files, 'monitor/checks/cluster/host_conditions.c', 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c', 'guest/config/down.c', 'guest/node/crash.c', 'notify/core/ha_notice.c', 'notify/outage.c', 'backup/report.c', 'replication/state/report.c', 'replication/core/job_health.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()
         .replace(/"\s+"/g, '');
@@ -92,6 +92,12 @@ test('sentences within sentences are retold, names and what is not known stay', 
         "chosen despite: rule 'a.b' prefers node2": "gewählt, trotz: Regel 'a.b' bevorzugt node2",
         'if node1 fails, it does not run: its rules leave no node':
             'wenn node1 ausfällt, läuft er nicht: seine Regeln lassen keinen Knoten übrig',
+        'node node1 may take its lease again': 'node1 darf seine Lease wieder übernehmen',
+        "Replication Job: '102-0' failed": 'Replikationsauftrag 102-0 ist fehlgeschlagen',
+        "replica on node 'node1': it is incomplete": 'Replikat auf node1: es ist unvollständig',
+        "node 'node1' is offline": 'node1 ist offline',
+        'it was recovered from its replica on node2; at most 149 s of writes are lost':
+            'er wurde vom Replikat auf node2 gestartet: Höchstens 149 s an Schreibvorgängen sind verloren',
         'this and that, or $1': 'this and that, or $1',
         '': '',
     };

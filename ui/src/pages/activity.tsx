@@ -53,6 +53,7 @@ interface Casualty {
 interface Outage {
     kind: string;
     node: string;
+    orderly?: string;
     begin?: number;
     'began-earlier'?: number;
     end?: number;
@@ -115,14 +116,18 @@ const SOURCES: Record<string, string> = {
 };
 const OUTAGES: Record<string, string> = {
     node: later('{node} went offline'),
+    reboot: later('{node} went offline in an orderly reboot'),
+    shutdown: later('{node} went offline in an orderly shutdown'),
     boot: later('{node} booted; when it went down is not recorded'),
     quorum: later('{node} lost the quorum'),
     crash: later('QEMU crashed on {node}'),
+    start: later('{node} failed to start VMs'),
     pause: later('VMs on {node} were paused after an error'),
 };
 const OUTCOMES: Record<string, string> = {
     restarted: later('restarted'),
-    survived: later('not restarted'),
+    survived: later('survived without a restart'),
+    migrated: later('migrated to another node'),
     paused: later('paused'),
     offline: later('still on the offline node'),
     stopped: later('stopped now, and no start is recorded'),
@@ -166,7 +171,8 @@ function findingText({ text, fields = {} }: ClusterEvent): string {
     const { kind = '', hostname: node, 'job-id': job, filename: file, link: subject, state } = fields;
     const facts = { node, job, file, subject, ...fields };
     const translated = sentenceOf({ ...facts, kind, severity: 'info', text });
-    return translated !== text && state === 'end' ? t('Has ended: {text}', { text: translated }) : translated;
+    if (translated === text) return said(text);
+    return state === 'end' ? t('Has ended: {text}', { text: translated }) : translated;
 }
 
 function eventText(event: ClusterEvent): string {
@@ -279,25 +285,25 @@ export function Events({ vmid }: { vmid?: number }): JSX.Element {
 const atMost = (seconds: number): string => t('at most {time}', { time: duration(seconds) });
 
 function downtimeOf(vm: Casualty): string {
-    if (vm.downtime === undefined) return vm.outcome === 'survived' ? '–' : t('unknown');
+    if (vm.downtime === undefined) return ['survived', 'migrated'].includes(vm.outcome) ? '–' : t('unknown');
     return vm['at-most'] ? atMost(vm.downtime) : duration(vm.downtime);
 }
 
 function lossOf({ lost, outcome }: Casualty): string {
-    if (lost === undefined) return ['survived', 'paused'].includes(outcome) ? '–' : t('unknown');
+    if (lost === undefined) return ['survived', 'migrated', 'paused'].includes(outcome) ? '–' : t('unknown');
     return lost > 0 ? atMost(lost) : t('none');
 }
 
 function OutageCard({ of }: { of: Outage }): JSX.Element {
-    const { kind, node, begin, end, ongoing, partial, vms } = of;
+    const { kind, node, orderly, begin, end, ongoing, partial, vms } = of;
     const beginning = of['began-earlier'] ? t('before {time}', { time: dateTime(begin) }) : dateTime(begin);
     const ending = end ? dateTime(end) : ongoing ? t('It is still offline.') : t('unknown');
     return (
-        <Card title={t(OUTAGES[kind] ?? kind, { node })} icon="warn">
+        <Card title={t(OUTAGES[orderly ?? kind] ?? kind, { node })} icon={orderly ? undefined : 'warn'}>
             <Facts
                 of={[
                     [t('Begin'), begin ? beginning : t('unknown')],
-                    [t('Ended'), kind === 'crash' ? undefined : ending],
+                    [t('Ended'), ['crash', 'start'].includes(kind) ? undefined : ending],
                     [t('VMs outside HA'), partial ? t('unknown') : undefined],
                 ]}
             />

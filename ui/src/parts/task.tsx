@@ -60,6 +60,7 @@ const TYPES: Record<string, string> = {
     fencetest: later('Test the fence device of'),
     poolcreate: later('Create on several nodes:'),
     clustershutdown: later('Cluster shutdown'),
+    summary: later('Summary'),
     clusterstartup: later('Cluster startup'),
     rollingupdate: later('Rolling update'),
     packagecheck: later('Check the package'),

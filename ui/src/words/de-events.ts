@@ -1,6 +1,6 @@
 import type { Sayings } from '../core/retell.ts';
 
-/** German for src/ha/core/insight/event_sentence.c. */
+/** German for the decisions of HA, the titles of notifications, and the faults of replicas. */
 export const deEvents: Sayings = {
     '%s became the HA master': '%1 wurde HA-Master',
     '%s is ready to become the HA master': '%1 ist bereit, HA-Master zu werden',
@@ -57,4 +57,64 @@ export const deEvents: Sayings = {
     '%s did not start on any node': '%1 startete auf keinem Knoten',
     'HA is disarmed': 'HA ist entschärft',
     'HA is armed again': 'HA ist wieder scharf',
+    '%s had already moved to %s, and stays there': '%1 war schon auf %2 und bleibt dort',
+
+    /* src/ha/core/model/event.c */
+    'node %s may take its lease again': '%1 darf seine Lease wieder übernehmen',
+    'node %s waits to be fenced, although no service waits for it': '%1 wartet auf sein Fencing, obwohl keine VM darauf wartet',
+    'node %s is stable, and may get services again': '%1 ist stabil und darf wieder VMs bekommen',
+    'node %s is flapping, %s times within %s s: it gets no new services until it is stable for as long':
+        '%1 ist instabil, %2-mal in %3 s: Er bekommt keine neuen VMs, bis er ebenso lange stabil ist',
+    'fencing %s would affect most of the cluster: checking again':
+        'das Fencing von %1 träfe den größten Teil des Clusters: Es wird erneut geprüft',
+    'released the manager lease': 'die Lease des Masters ist freigegeben',
+    'shutdown requested': 'das Beenden wurde angefordert',
+    'nothing to manage for %s rounds: passive': 'seit %1 Runden ist nichts zu verwalten: passiv',
+    "placement by '%s' load": "Platzierung nach der Last '%1'",
+    'command: %t': 'Befehl: %1',
+    "command '%t' refused: %t": "Befehl '%1' abgelehnt: %2",
+    'service %s: stop within %s s': '%1 soll binnen %2 s stoppen',
+    'service %s: did not stop%t': '%1 hat nicht gestoppt%2',
+    'service %s: returns to %s after its maintenance': '%1 kehrt nach der Wartung auf %2 zurück',
+    'service %s: still on %s after its maintenance': '%1 ist nach der Wartung noch auf %2',
+    'service %s: moved manually from %s to %s': '%1 wurde manuell von %2 nach %3 verschoben',
+    'service %s: started on %s after failures on %t': '%1 startete auf %2, nach Fehlern auf %3',
+    'service %s: tried %t, no other node is left: retrying here': '%1 wurde auf %2 versucht, kein Knoten bleibt: neuer Versuch hier',
+    "service %s: removed the lock '%s' that its lost node left": "%1: Die Sperre '%2' ihres ausgefallenen Knotens wurde entfernt",
+    'service %s: cannot be recovered from its replica on %s: %t': '%1 kann nicht vom Replikat auf %2 starten: %3',
+    'service %s: stays on %s despite its maintenance, because no other node can take it now: %t':
+        '%1 bleibt trotz der Wartung auf %2, weil kein anderer Knoten sie übernehmen kann: %3',
+    'service %s: migration to %s failed (attempt %s)%t; retrying in %s s':
+        '%1: Die Migration nach %2 ist fehlgeschlagen (Versuch %3)%4; neuer Versuch in %5 s',
+    'service %s stays on %s: it may still run there. If that node is off: %t':
+        '%1 bleibt auf %2: Sie läuft dort vielleicht noch. Wenn dieser Knoten aus ist: %3',
+
+    /* notifications */
+    '%s begins an orderly reboot': '%1 beginnt einen geordneten Neustart',
+    '%s begins an orderly shutdown': '%1 wird geordnet heruntergefahren',
+    'VM %s went down with %s': 'VM %1 ist mit %2 ausgefallen',
+    'VM %s did not start on %s: %t': 'VM %1 startete nicht auf %2: %3',
+    "QEMU of VM %s on node '%s' ended unexpectedly: %t": 'Das QEMU von VM %1 auf %2 endete unerwartet: %3',
+    'it crashed or was killed': 'Es ist abgestürzt oder wurde beendet',
+    'it crashed or was killed at an unknown time': 'Es ist zu unbekannter Zeit abgestürzt oder wurde beendet',
+    'it was killed by signal %s (%t)': 'Es wurde durch Signal %1 (%2) beendet',
+    'it exited with status %t': 'Es endete mit Status %1',
+    'the node ran out of memory, and the OOM killer killed it': 'Dem Knoten ging der Arbeitsspeicher aus, und der OOM-Killer hat es beendet',
+    "Trying to fence node '%s'": 'Das Fencing von %1 beginnt',
+    "Successfully fenced node '%s'": '%1 ist gefenct',
+    "VM %s was recovered on node '%s'": 'VM %1 wurde auf %2 neu gestartet',
+    "Node '%s' has no quorum": '%1 hat kein Quorum',
+    "Node '%s' has quorum again": '%1 hat wieder das Quorum',
+    "Replication Job: '%s' failed": 'Replikationsauftrag %1 ist fehlgeschlagen',
+    'vzdump backup status (%s): backup failed': 'Die Sicherung auf %1 ist fehlgeschlagen',
+    'vzdump backup status (%s): backup successful': 'Die Sicherung auf %1 war erfolgreich',
+
+    /* src/replication/core/job_health.c */
+    "node '%s' is offline": '%1 ist offline',
+    "node '%s' reports no replica": '%1 meldet kein Replikat',
+    "replica on node '%s': %t": 'Replikat auf %1: %2',
+    'it is incomplete': 'es ist unvollständig',
+    'it is not the one that was in sync': 'es ist nicht das, das synchron war',
+    "it has diverged from the VM's disks": 'es weicht von den Platten der VM ab',
+    'it is older than the allowed %s s': 'es ist älter als die erlaubten %1 s',
 };

@@ -87,6 +87,8 @@ export const deManager: Sayings = {
     'its disks are replicated to %s; that replica is in sync':
         'seine Platten werden nach %1 repliziert; dieses Replikat ist synchron',
     'its synchronous replica on %s is not in sync: %t': 'sein synchrones Replikat auf %1 ist nicht synchron: %2',
+    'it was recovered from its replica on %s; at most %s s of writes are lost':
+        'er wurde vom Replikat auf %1 gestartet: Höchstens %2 s an Schreibvorgängen sind verloren',
     'it was recovered from its replica on %s, which was in sync: no write is lost':
         'er wurde vom synchronen Replikat auf %1 gestartet: Nichts ist verloren',
     'a recovery would use the replica on %s, and lose no write':
