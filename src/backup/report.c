@@ -96,7 +96,13 @@ backup_report_submit(const BackupReport *report, GError **error)
                                              failed ? "failed" : "successful");
     g_autoptr(NotifyEvent) event =
         notify_event_new("vzdump", report->node, failed ? NOTIFY_ERROR : NOTIFY_INFO, title, body);
+    g_autoptr(GString) vms = g_string_new(nullptr);
 
+    for (guint i = 0; report->results != nullptr && i < report->results->len; i++) {
+        g_string_append_printf(vms, "%s%u", i > 0 ? "," : "",
+                               ((BackupResult *)report->results->pdata[i])->vmid);
+    }
+    notify_event_set_field(event, "vms", vms->len > 0 ? vms->str : nullptr);
     notify_event_set_field(event, "job-id", report->job_id);
     event->mailto = legacy ? g_steal_pointer(&mailto) : NULL;
     return notify_submit(event, error);

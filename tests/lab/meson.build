@@ -68,7 +68,7 @@ more_lab_tests = [
   'config-backup', 'config-mistakes', 'encoding-failover',
   'limited-users',
   'storage-identity', 'pool-identity',
-  'verdict', 'verdict-evidence',
+  'verdict', 'verdict-evidence', 'vm-down',
   'restic-sync', 'second-site', 'backup-two-clusters',
   'live-restore',
   'confinement', 'restic', 'restic-servers', 'restic-radosgw',

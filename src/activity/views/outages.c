@@ -5,10 +5,13 @@
 #include "ha/core/insight/timeline.h"
 
 constexpr int64_t SAME_OUTAGE_S = 60; /* between the begins that two records give one outage */
+constexpr int64_t SHUTDOWN_S = 600;   /* that a node may take to go down, or to boot */
+constexpr int64_t RENEWAL_S = 10;     /* between two signs of life of a node */
 
 typedef struct {
     const char *kind, *node;
     int64_t begin_s, end_s; /* 0: unknown */
+    const char *orderly;    /* (nullable): "reboot" or "shutdown" */
     JsonObject *failover;   /* (nullable): of ha_timeline() */
     bool is_ongoing, is_partial, began_earlier;
     JsonArray *vms;
@@ -91,10 +94,43 @@ hit(Outage *outage, uint32_t vmid, int64_t time_s)
 /* ------------------------------------------------------------------ finding them */
 
 static void
+hit_all(Outage *outage, JsonObject *fields, int64_t time_s)
+{
+    g_auto(GStrv) vms = q_split_list(q_json_string(fields, "vms", ""));
+
+    for (char **vm = vms; *vm != nullptr; vm++) {
+        hit(outage, activity_vmid(*vm), time_s);
+    }
+}
+
+/* It explains the next outage of its node that HA has recorded. */
+static void
+take_shutdown(Search *search, JsonObject *row)
+{
+    JsonObject *fields = q_json_object(row, "fields");
+    const char *node = q_json_string(fields, "hostname", "");
+    int64_t time_s = q_json_int(row, "time", 0);
+    Outage *outage = nullptr;
+
+    for (Outage *next = find_outage(search, "node", node, time_s + SHUTDOWN_S);
+         next != nullptr && next->begin_s >= time_s - RENEWAL_S;
+         next = find_outage(search, "node", node, next->begin_s - 1)) {
+        outage = next;
+    }
+    if (outage == nullptr || outage->orderly != nullptr) {
+        outage = add_outage(search, "node", node, time_s);
+    }
+    outage->orderly = q_json_string(fields, "action", "shutdown");
+    outage->is_partial = false;
+    hit_all(outage, fields, time_s);
+}
+
+static void
 take_decision(Search *search, JsonObject *event, int64_t time_s)
 {
-    bool returns =
-        activity_is(event, "event", "node-state") && activity_is(event, "to", "online maintenance");
+    bool returns = activity_is(event, "event", "node-state")
+                   && activity_is(event, "to", "online maintenance")
+                   && !activity_is(event, "from", "online");
     bool hits = activity_is(event, "event", "service-state") && activity_is(event, "to", "fence")
                 && !activity_is(event, "from", "stopped error");
     Outage *outage = returns || hits
@@ -115,18 +151,17 @@ take_node_down(Search *search, JsonObject *fields, int64_t time_s, int64_t unkno
 {
     const char *node = q_json_string(fields, "hostname", "");
     int64_t left_s = q_json_int(fields, "left", unknown_s);
-    g_auto(GStrv) vms = q_split_list(q_json_string(fields, "vms", ""));
     Outage *outage = find_outage(search, "node", node, time_s);
+    bool is_orderly =
+        outage != nullptr && outage->orderly != nullptr && !json_object_has_member(fields, "vms");
 
     if (outage == nullptr || (outage->end_s != 0 && outage->end_s < time_s)
-        || outage->begin_s < left_s - SAME_OUTAGE_S) {
+        || outage->begin_s < left_s - (is_orderly ? SHUTDOWN_S : SAME_OUTAGE_S)) {
         outage = add_outage(search, "node", node, left_s);
         outage->began_earlier = left_s == time_s;
     }
     outage->is_partial &= !json_object_has_member(fields, "left");
-    for (char **vm = vms; *vm != nullptr; vm++) {
-        hit(outage, activity_vmid(*vm), 0);
-    }
+    hit_all(outage, fields, 0);
     return outage;
 }
 
@@ -137,11 +172,14 @@ take_vm_fault(Search *search, const char *kind, JsonObject *fields, int64_t time
     const char *node = q_json_string(fields, "hostname", "");
     uint32_t vmid = activity_vmid(q_json_string(fields, "vmid", ""));
     Outage *outage = find_outage(search, kind, node, time_s);
+    bool is_late = json_object_has_member(fields, "late");
 
     if (outage == nullptr || outage->begin_s < time_s - SAME_OUTAGE_S
+        || outage->began_earlier != is_late
         || g_hash_table_contains(outage->rows, GUINT_TO_POINTER(vmid))) {
         outage = add_outage(search, kind, node, time_s);
     }
+    outage->began_earlier = is_late;
     hit(outage, vmid, time_s);
 }
 
@@ -179,6 +217,8 @@ take_notification(Search *search, JsonObject *row)
         take_node_down(search, fields, time_s, time_s);
     } else if (is_pause || activity_is(row, "type", "vm-crashed")) {
         take_vm_fault(search, is_pause ? "pause" : "crash", fields, time_s);
+    } else if (activity_is(row, "type", "vm-down") && activity_is(fields, "cause", "start")) {
+        take_vm_fault(search, "start", fields, time_s);
     } else if (activity_is(row, "type", "quorum")) {
         add_outage(search, "quorum", node, time_s)->began_earlier = true;
     }
@@ -190,11 +230,87 @@ take_boot(Search *search, JsonObject *resource)
 {
     const char *node = q_json_string(resource, "node", "");
     int64_t boot_s = search->records->now_s - q_json_int(resource, "uptime", 0);
-    const Outage *outage = find_outage(search, "node", node, boot_s + SAME_OUTAGE_S);
+    Outage *outage = find_outage(search, "node", node, boot_s + SAME_OUTAGE_S);
+    bool is_open = outage != nullptr && outage->orderly != nullptr && outage->end_s == 0
+                   && !outage->is_ongoing && outage->begin_s < boot_s;
 
-    if (boot_s < search->records->now_s
-        && (outage == nullptr || (outage->end_s != 0 && outage->end_s < boot_s - SAME_OUTAGE_S))) {
+    if (boot_s >= search->records->now_s) {
+        return;
+    }
+    if (is_open && boot_s <= outage->begin_s + SHUTDOWN_S) {
+        outage->end_s = boot_s;
+    } else if (is_open || outage == nullptr
+               || (outage->end_s != 0 && outage->end_s < boot_s - SAME_OUTAGE_S)) {
         add_outage(search, "boot", node, 0)->end_s = boot_s;
+    }
+}
+
+/* A run record ends once, and soon after its node is back. */
+static bool
+explains_loss(const Search *search, const Outage *outage, uint32_t vmid, int64_t time_s)
+{
+    if (outage->orderly != nullptr) {
+        return false;
+    }
+    JsonObject *vm = g_hash_table_lookup(outage->rows, GUINT_TO_POINTER(vmid));
+    int64_t delay_s = vm != nullptr || outage->begin_s == 0 ? SHUTDOWN_S : SAME_OUTAGE_S;
+
+    ACTIVITY_FOR_EACH (task, g_hash_table_lookup(search->tasks, GUINT_TO_POINTER(vmid))) {
+        if (activity_is(task, "type", "qmstart") && q_json_int(task, "endtime", 0) < time_s
+            && q_json_int(task, "starttime", 0) >= (outage->begin_s ?: outage->end_s)) {
+            return false; /* this is the end of a later run */
+        }
+    }
+    return (vm == nullptr || !json_object_has_member(vm, "dead"))
+           && (outage->end_s == 0 || outage->end_s >= time_s - delay_s)
+           && (outage->begin_s != 0 || outage->end_s <= time_s + SAME_OUTAGE_S);
+}
+
+/* The run record of a failed node was removed: after its boot, or to start the VM elsewhere. */
+static void
+take_lost_vm(Search *search, JsonObject *row)
+{
+    JsonObject *fields = q_json_object(row, "fields");
+    const char *node = q_json_string(fields, "hostname", "");
+    uint32_t vmid = activity_vmid(q_json_string(fields, "vmid", ""));
+    int64_t time_s = q_json_int(row, "time", 0);
+    Outage *outage = find_outage(search, "node", node, time_s);
+
+    if (!activity_is(fields, "cause", "node") || vmid == 0) {
+        return;
+    }
+    outage = outage != nullptr && explains_loss(search, outage, vmid, time_s) ? outage : nullptr;
+    for (guint i = 0; outage == nullptr && i < search->outages->len; i++) {
+        Outage *boot = search->outages->pdata[i];
+
+        if (g_str_equal(boot->kind, "boot") && g_str_equal(boot->node, node)
+            && explains_loss(search, boot, vmid, time_s)) {
+            outage = boot;
+        }
+    }
+    if (outage == nullptr) {
+        outage = add_outage(search, "boot", node, 0);
+        outage->end_s = time_s;
+    }
+    JsonObject *vm = hit(outage, vmid, 0);
+
+    outage->is_partial = false;
+    json_object_set_int_member(vm, "dead", 1);
+    if (json_object_has_member(fields, "same-disks")) {
+        json_object_set_int_member(vm, "lost", 0);
+    }
+}
+
+/* Oldest first. @type: (nullable): all */
+static void
+take_each(Search *search, const char *type, void (*take)(Search *, JsonObject *))
+{
+    JsonArray *rows = search->records->notifications;
+
+    for (guint i = rows != nullptr ? json_array_get_length(rows) : 0; i-- > 0;) {
+        if (type == nullptr || activity_is(q_json_object_at(rows, i), "type", type)) {
+            take(search, q_json_object_at(rows, i));
+        }
     }
 }
 
@@ -239,9 +355,38 @@ find_start(const Search *search, uint32_t vmid, int64_t begin_s, bool *is_first)
         if (activity_is(task, "type", "qmstart")) {
             return task;
         }
-        *is_first = false;
+        *is_first &= q_json_int(task, "endtime", 0) <= begin_s;
     }
     return nullptr;
+}
+
+/* In an orderly shutdown, HA migrates a VM or stops it with a task. Without one, the VM has run on
+ * for an unknown time. */
+static void
+take_departure(const Search *search, const Outage *outage, JsonObject *vm)
+{
+    gpointer vmid = GUINT_TO_POINTER(q_json_int(vm, "vmid", 0));
+    int64_t begin_s = q_json_int(vm, "begin", 0);
+
+    ACTIVITY_FOR_EACH (task, g_hash_table_lookup(search->tasks, vmid)) {
+        int64_t end_s = q_json_int(task, "endtime", 0);
+
+        if (end_s < begin_s
+            || (activity_is(task, "type", "qmstart")
+                && q_json_int(task, "starttime", 0) <= begin_s)) {
+            continue;
+        }
+        if (!activity_is(task, "type", "qmstop qmshutdown qmigrate")
+            || !activity_is(task, "node", outage->node)
+            || end_s > (outage->end_s ?: begin_s + SHUTDOWN_S)) {
+            break;
+        }
+        q_json_set_optional(vm, "outcome",
+                            activity_is(task, "type", "qmigrate") ? "migrated" : nullptr);
+        json_object_set_int_member(vm, "begin", end_s);
+        return;
+    }
+    json_object_set_int_member(vm, "at-most", 1);
 }
 
 static void
@@ -266,9 +411,12 @@ follow_vm(const Search *search, const Outage *outage, JsonObject *vm)
         }
     } else {
         bool is_offline = outage->is_ongoing && activity_is(now, "node", outage->node);
+        bool is_restarted =
+            json_object_has_member(vm, "dead") && activity_is(now, "status", "running");
 
         json_object_set_string_member(vm, "outcome",
-                                      is_offline                              ? "offline"
+                                      is_restarted                            ? "restarted"
+                                      : is_offline                            ? "offline"
                                       : activity_is(now, "status", "stopped") ? "stopped"
                                                                               : "unknown");
     }
@@ -285,6 +433,10 @@ outage_row(const Search *search, const Outage *outage)
     q_json_set_nonzero(row, "ongoing", outage->is_ongoing);
     q_json_set_nonzero(row, "partial", outage->is_partial);
     q_json_set_nonzero(row, "began-earlier", outage->began_earlier);
+    q_json_set_optional(row, "orderly", outage->orderly);
+    ACTIVITY_FOR_EACH (vm, outage->orderly != nullptr ? outage->vms : nullptr) {
+        take_departure(search, outage, vm);
+    }
     ACTIVITY_FOR_EACH (service, outage->failover != nullptr
                                     ? q_json_array(outage->failover, "services")
                                     : nullptr) {
@@ -301,7 +453,14 @@ outage_row(const Search *search, const Outage *outage)
         } else if (!json_object_has_member(vm, "outcome")) {
             follow_vm(search, outage, vm);
         }
+        if (outage->began_earlier && g_str_equal(outage->kind, "crash")) {
+            json_object_remove_member(vm, "downtime");
+        }
+        if (!json_object_has_member(vm, "downtime")) {
+            json_object_remove_member(vm, "at-most");
+        }
         json_object_remove_member(vm, "begin");
+        json_object_remove_member(vm, "dead");
     }
     json_object_set_array_member(row, "vms", activity_sorted(outage->vms, "vmid"));
     return row;
@@ -360,16 +519,13 @@ activity_outages(const ActivityRecords *records)
                    q_json_int(failover, "seen_s", q_json_int(failover, "begin_s", 0)))
             ->failover = failover;
     }
+    take_each(&search, "node-shutdown", take_shutdown);
     ACTIVITY_FOR_EACH (decision, records->decisions) {
         ACTIVITY_FOR_EACH (event, q_json_array(decision, "data")) {
             take_decision(&search, event, q_json_int(decision, "at_s", 0));
         }
     }
-    for (guint i = records->notifications != nullptr ? json_array_get_length(records->notifications)
-                                                     : 0;
-         i-- > 0;) {
-        take_notification(&search, q_json_object_at(records->notifications, i));
-    }
+    take_each(&search, nullptr, take_notification);
     ACTIVITY_FOR_EACH (fields, records->offline) {
         /* Without HA, or without quorum, nothing else may have recorded it. */
         Outage *outage = take_node_down(&search, fields, INT64_MAX, 0);
@@ -378,6 +534,7 @@ activity_outages(const ActivityRecords *records)
         outage->is_ongoing = true;
     }
     index_vms(&search);
+    take_each(&search, "vm-down", take_lost_vm);
     g_ptr_array_sort(outages, by_time);
     for (guint i = 0; i < outages->len; i++) {
         const Outage *outage = outages->pdata[i];

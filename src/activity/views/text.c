@@ -24,6 +24,13 @@ put_time(GString *out, const char *before, int64_t time_s, GTimeZone *zone)
     g_string_append_printf(out, "%s%s", before, text);
 }
 
+/* Upwards, so that "at most" stays true. */
+static int64_t
+rounded_s(int64_t seconds)
+{
+    return seconds < 120 ? seconds : (seconds + 59) / 60 * 60;
+}
+
 static void
 put_duration(GString *out, const char *before, int64_t seconds)
 {
@@ -32,7 +39,7 @@ put_duration(GString *out, const char *before, int64_t seconds)
         g_string_append_printf(out, "%" PRId64 " s", seconds);
         return;
     }
-    int64_t minutes = (seconds + 59) / 60; /* upwards, so that "at most" stays true */
+    int64_t minutes = rounded_s(seconds) / 60;
     if (minutes >= 120) {
         g_string_append_printf(out, "%" PRId64 " h ", minutes / 60);
     }
@@ -207,20 +214,23 @@ put_group(GString *out, JsonArray *vms)
         lost_s = MAX(lost_s, figure(vm, "lost"));
     }
     put_vms(g_string_append(out, "    "), vms);
-    g_string_append(out, activity_is(first, "outcome", "restarted")  ? ": down"
-                         : activity_is(first, "outcome", "paused")   ? ": paused"
-                         : activity_is(first, "outcome", "survived") ? ": not restarted"
-                         : activity_is(first, "outcome", "offline")  ? ": still on the offline node"
-                         : activity_is(first, "outcome", "stopped")
-                             ? ": stopped now, and no start is recorded"
-                             : ": downtime unknown");
+    g_string_append(
+        out, activity_is(first, "outcome", "restarted")  ? ": down"
+             : activity_is(first, "outcome", "paused")   ? ": paused"
+             : activity_is(first, "outcome", "survived") ? ": survived without a restart"
+             : activity_is(first, "outcome", "migrated") ? ": migrated to another node"
+             : activity_is(first, "outcome", "offline")  ? ": still on the offline node"
+             : activity_is(first, "outcome", "stopped")  ? ": stopped now, and no start is recorded"
+                                                         : ": downtime unknown");
     if (figure(first, "at-most") > 0) {
         put_duration(out, " for at most ", most_s);
     } else if (most_s >= 0) {
         put_duration(out, " for ", least_s);
-        if (most_s > least_s) {
+        if (rounded_s(most_s) > rounded_s(least_s)) {
             put_duration(out, " to ", most_s);
         }
+    } else if (activity_is(first, "outcome", "restarted")) {
+        g_string_append(out, " for an unknown time");
     } else if (activity_is(first, "outcome", "paused")) {
         g_string_append(out, ", and no end is recorded");
     }
@@ -236,6 +246,7 @@ static void
 put_headline(GString *out, JsonObject *outage, GTimeZone *zone)
 {
     bool lasts = activity_is(outage, "kind", "node quorum");
+    bool has_vms = q_json_object_at(q_json_array(outage, "vms"), 0) != nullptr;
     int64_t begin_s = q_json_int(outage, "begin", 0), end_s = q_json_int(outage, "end", 0);
 
     if (begin_s != 0 || end_s != 0) {
@@ -247,9 +258,16 @@ put_headline(GString *out, JsonObject *outage, GTimeZone *zone)
                            activity_is(outage, "kind", "node")     ? "went offline"
                            : activity_is(outage, "kind", "quorum") ? "lost the quorum"
                            : activity_is(outage, "kind", "crash")  ? "had a crash of QEMU"
-                           : activity_is(outage, "kind", "pause")
-                               ? "paused VMs after an error"
-                               : "booted; when it went down and which VMs it ran is unknown");
+                           : activity_is(outage, "kind", "start")  ? "failed to start VMs"
+                           : activity_is(outage, "kind", "pause")  ? "paused VMs after an error"
+                           : has_vms ? "booted after a failure at an unknown time"
+                                     : "booted; when it went down and which VMs it ran is unknown");
+    if (json_object_has_member(outage, "orderly")) {
+        g_string_append_printf(out, " in an orderly %s", q_json_string(outage, "orderly", ""));
+    } else if (activity_is(outage, "kind", "crash")
+               && json_object_has_member(outage, "began-earlier")) {
+        g_string_append(out, " before this time");
+    }
     if (lasts && begin_s != 0 && end_s != 0) {
         put_duration(out,
                      json_object_has_member(outage, "began-earlier") ? " for more than " : " for ",
@@ -259,10 +277,10 @@ put_headline(GString *out, JsonObject *outage, GTimeZone *zone)
                                                                    : " for an unknown time");
     }
     if (activity_is(outage, "kind", "node")) {
-        g_string_append(
-            out, q_json_bool(outage, "partial", false) ? "; its VMs outside HA are unknown"
-                 : q_json_object_at(q_json_array(outage, "vms"), 0) == nullptr ? "; it ran no VM"
-                                                                               : "");
+        g_string_append(out,
+                        q_json_bool(outage, "partial", false) ? "; its VMs outside HA are unknown"
+                        : has_vms || json_object_has_member(outage, "orderly") ? ""
+                                                                               : "; it ran no VM");
     }
     g_string_append_c(out, '\n');
 }

@@ -112,7 +112,7 @@ static const ApiParam summary_params[] = { PARAM_SINCE, { 0 } };
 static const ApiColumn summary_columns[] = {
     COLUMN_SINCE,
     { "time",         API_INTEGER, .renderer = "timestamp", .doc = "End of the period." },
-    { "outages",      API_ANY,     .doc = "Oldest first. Each has kind (node, boot, quorum, crash, pause), node and vms, and may have begin, began-earlier, end, ongoing and partial. A VM has vmid and outcome, and may have downtime, at-most and lost, in seconds. An unknown figure is absent." },
+    { "outages",      API_ANY,     .doc = "Oldest first. Each has kind (node, boot, quorum, crash, pause, start), node and vms, and may have orderly (reboot, shutdown), begin, began-earlier, end, ongoing and partial. A VM has vmid and outcome, and may have downtime, at-most and lost, in seconds. An unknown figure is absent." },
     { "failed-tasks", API_INTEGER, .doc = "Number of tasks that have failed in the period." },
     { "verdict",      API_OBJECT,  .optional = true, .doc = "As from GET /cluster/verdict." },
     { "backups",      API_OBJECT,  .optional = true, .doc = "The numbers of VMs total, made and verified; the VMs missing and damaged; the numbers of tasks archives-verified and failed-tasks." },

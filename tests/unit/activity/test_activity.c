@@ -212,6 +212,10 @@ test_failover(void)
         "{'at-most':1,'downtime':510,'lost':0,'outcome':'restarted','vmid':201},"
         "{'outcome':'stopped','vmid':202},{'outcome':'survived','vmid':203},"
         "{'outcome':'unknown','vmid':204},{'downtime':700,'outcome':'restarted','vmid':205}]}]");
+    g_autoptr(GTimeZone) zone = g_time_zone_new_utc();
+    g_autoptr(JsonObject) summary = activity_summary(&records);
+    g_autofree char *text = activity_summary_text(summary, zone);
+    g_assert_nonnull(strstr(text, "VM 203: survived without a restart\n"));
     records.since_s = 2501;
     assert_json(activity_outages(&records), "[]");
 }
@@ -257,6 +261,102 @@ test_repeated(void)
                 "{'downtime':3,'lost':0,'outcome':'restarted','vmid':100}]},"
                 "{'begin':5000,'end':5100,'kind':'pause','node':'node3','vms':["
                 "{'outcome':'paused','vmid':100},{'downtime':95,'outcome':'paused','vmid':101}]}]");
+}
+
+static void
+add_notice(ActivityRecords *records, int time_s, const char *type, const char *fields)
+{
+    add(&records->notifications, "{'time':%d,'type':'%s','fields':{'hostname':'node3',%s}}", time_s,
+        type, fields);
+}
+
+static void
+assert_outages_text(const ActivityRecords *records, const char *expected)
+{
+    g_autoptr(GTimeZone) zone = g_time_zone_new_utc();
+    g_autoptr(JsonObject) summary = activity_summary(records);
+    g_autofree char *text = activity_summary_text(summary, zone);
+
+    *strstr(text, "Verdict") = '\0';
+    g_assert_cmpstr(strchr(strstr(text, "Outages"), '\n') + 1, ==, expected);
+}
+
+static void
+test_orderly(void)
+{
+    static const char state[] = "{'at_s':%d,'node':'node1','data':[{'event':'node-state','node':'"
+                                "node3','from':'%s','to':'%s','seconds':3}]}";
+    g_auto(ActivityRecords) records;
+
+    activity_records_init(&records, SINCE_S, NOW_S);
+    add_notice(&records, 2160, "vm-down", "'vmid':'111','cause':'start'");
+    add_notice(&records, 2000, "node-shutdown", "'action':'reboot','vms':'100,101,110,111'");
+    add(&records.decisions, state, 2103, "online", "unknown");
+    add(&records.decisions, state, 2150, "unknown", "online");
+    add_task(&records.tasks, 2001, "node3", "qmigrate", 101, "OK");
+    add_task(&records.tasks, 2008, "node3", "qmstop", 100, "OK");
+    add_task(&records.tasks, 2153, "node3", "qmstart", 100, "OK");
+    add_task(&records.tasks, 2154, "node3", "qmstart", 110, "OK");
+    add_task(&records.tasks, 2158, "node3", "qmstart", 111, "hook failed");
+    add(&records.resources, "{'type':'qemu','vmid':111,'node':'node3','status':'stopped'}");
+    assert_outages_text(&records,
+                        "  1970-01-01 00:35:00 node3 went offline in an orderly reboot for 50 s\n"
+                        "    VM 100: down for 3 min, no writes lost\n"
+                        "    VM 101: migrated to another node\n"
+                        "    VM 110: down for at most 3 min, no writes lost\n"
+                        "    VM 111: stopped now, and no start is recorded\n"
+                        "  1970-01-01 00:36:00 node3 failed to start VMs\n"
+                        "    VM 111: stopped now, and no start is recorded\n");
+}
+
+/* Without HA's records, a power cut soon after a reboot must not count as a part of it. */
+static void
+test_failure_after_reboot(void)
+{
+    g_auto(ActivityRecords) records;
+
+    activity_records_init(&records, SINCE_S, NOW_S);
+    add_notice(&records, 2490, "vm-down", "'vmid':'112','cause':'node'");
+    add_task(&records.tasks, 2450, "node3", "qmstart", 112, "OK");
+    add_notice(&records, 2440, "vm-down", "'vmid':'111','cause':'node','same-disks':'1'");
+    add_notice(&records, 2430, "vm-down", "'vmid':'110','cause':'node','same-disks':'1'");
+    add_condition(&records, 2320, "node-down", "begin", ",'left':'2300','vms':'110,111'");
+    add_notice(&records, 2000, "node-shutdown", "'action':'reboot'");
+    add_task(&records.tasks, 2430, "node1", "qmstart", 110, "OK");
+    add_task(&records.tasks, 2440, "node1", "qmstart", 111, "OK");
+    assert_outages_text(
+        &records,
+        "  1970-01-01 00:33:20 node3 went offline in an orderly reboot for an unknown time\n"
+        "  1970-01-01 00:38:20 node3 went offline for an unknown time\n"
+        "    VMs 110, 111: down for 3 min, no writes lost\n"
+        "  1970-01-01 00:41:30 node3 booted after a failure at an unknown time\n"
+        "    VM 112: downtime unknown, lost writes unknown\n");
+}
+
+static void
+test_noticed_late(void)
+{
+    g_auto(ActivityRecords) records;
+
+    activity_records_init(&records, SINCE_S, NOW_S);
+    add_notice(&records, 8020, "vm-down", "'vmid':'110','cause':'node'");
+    add_notice(&records, 5100, "vm-down", "'vmid':'100','cause':'node','same-disks':'1'");
+    add_notice(&records, 5000, "vm-down", "'vmid':'100','cause':'node'");
+    add(&records.resources,
+        "{'type':'qemu','vmid':100,'node':'node3','status':'running','uptime':10}");
+    add_notice(&records, 3000, "vm-crashed", "'vmid':'110','late':'1'");
+    add_task(&records.tasks, 3100, "node3", "qmstart", 110, "OK");
+    add(&records.resources, "{'type':'node','node':'node3','uptime':1000},"
+                            "{'type':'qemu','vmid':110,'node':'node3','status':'stopped'}");
+    assert_outages_text(&records,
+                        "  1970-01-01 00:50:00 node3 had a crash of QEMU before this time\n"
+                        "    VM 110: down for an unknown time, no writes lost\n"
+                        "  1970-01-01 01:23:20 node3 booted after a failure at an unknown time\n"
+                        "    VM 100: down for an unknown time, lost writes unknown\n"
+                        "  1970-01-01 01:25:00 node3 booted after a failure at an unknown time\n"
+                        "    VM 100: down for an unknown time, no writes lost\n"
+                        "  1970-01-01 02:13:20 node3 booted after a failure at an unknown time\n"
+                        "    VM 110: stopped now, and no start is recorded\n");
 }
 
 static void
@@ -349,6 +449,9 @@ main(int argc, char **argv)
     g_test_add_func("/activity/failover", test_failover);
     g_test_add_func("/activity/unrecorded", test_unrecorded);
     g_test_add_func("/activity/repeated", test_repeated);
+    g_test_add_func("/activity/orderly", test_orderly);
+    g_test_add_func("/activity/failure-after-reboot", test_failure_after_reboot);
+    g_test_add_func("/activity/noticed-late", test_noticed_late);
     g_test_add_func("/activity/screen", test_screen);
     return g_test_run();
 }
