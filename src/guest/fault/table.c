@@ -48,7 +48,8 @@ const DiskFaultRow disk_fault_rows[] = {
 
     /* QEMU still has the data, so this blocks nothing that could save it. */
     { "missing-disk", missing_disk_detect, RECOVERY,
-      "Do not stop the VM: QEMU may have the only copy of that disk.",
+      "Do not stop the VM: QEMU may have the only copy of that disk. If the file was deleted, back "
+      "the VM up while it runs, and restore that backup.",
       .is_routine = true },
 
     { 0 },
