@@ -80,7 +80,7 @@ def backup_beside_disk():
     found.ends()
 
 
-@case("alone", "no-backup")
+@case("alone", "no-backup/overdue")
 def deleted_backups():
     """No change of storage.cfg causes a listing here, so the check of the known files has to notice."""
     dir_storage("archives", "/mnt/shared/archives", "--shared 1 --content backup")
@@ -90,7 +90,7 @@ def deleted_backups():
         on("node1", f"pvesh create /cluster/backup/{backup_job([vm], f'--storage {storage} --schedule yearly')}/run")
     time.sleep(AUDIT_S)
     on("node1", "rm /mnt/shared/archives/dump/* /mnt/shared/chunks/*-vm-*/snapshots/*")
-    for found in [see("no-backup", vmid=vm, name=storage, storage=storage, alert=False) for storage, vm in vms.items()]:
+    for found in [see("no-backup/overdue", vmid=vm, name=storage, storage=storage) for storage, vm in vms.items()]:
         found.fix()
 
 
