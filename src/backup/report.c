@@ -78,14 +78,10 @@ has_failed(const BackupReport *report)
 bool
 backup_report_submit(const BackupReport *report, GError **error)
 {
-    const char *mode = backup_option(report->options, "notification-mode");
-    const char *list = backup_option(report->options, "mailto");
-    g_auto(GStrv) mailto = q_split_list(list != NULL ? list : "");
-    bool legacy =
-        strcmp(mode, "legacy-sendmail") == 0 || (strcmp(mode, "auto") == 0 && *mailto != NULL);
+    g_auto(GStrv) mailto = backup_options_mailto(report->options);
     bool failed = has_failed(report);
 
-    if (legacy
+    if (mailto != NULL
         && (*mailto == NULL
             || (!failed
                 && strcmp(backup_option(report->options, "mailnotification"), "failure") == 0))) {
@@ -104,7 +100,7 @@ backup_report_submit(const BackupReport *report, GError **error)
     }
     notify_event_set_field(event, "vms", vms->len > 0 ? vms->str : nullptr);
     notify_event_set_field(event, "job-id", report->job_id);
-    event->mailto = legacy ? g_steal_pointer(&mailto) : NULL;
+    event->mailto = g_steal_pointer(&mailto);
     return notify_submit(event, error);
 }
 
