@@ -167,6 +167,7 @@ def verdict(world):
         if not objections:
             missing = sorted(account.replicas - account.images)
             world.log(f"the verdict agrees: VMs down {sorted(account.down)}, replicas missing {missing}")
+            world.summary.verdicts.append((bool(account.down), bool(missing)))
         return not objections
 
     holds_within(DOCTOR_S, agrees, 3)

@@ -10,6 +10,7 @@ class Summary:
         self.predicted_cuts = self.slips = 0
         self.predictions = collections.Counter()  # by the reason why they are void; None: compared
         self.preflights = collections.Counter()  # likewise
+        self.verdicts = []  # for each one that has agreed: whether a VM was down, and whether a replica was missing
 
     @property
     def done(self):
@@ -25,6 +26,8 @@ class Summary:
             void = {why: count for why, count in counts.items() if why}
             reasons = "; ".join(f"{why}: {count}" for why, count in sorted(void.items()))
             yield f"{counts[None]} {name} compared, {sum(void.values())} void" + (f" ({reasons})" if void else "")
+        yield (f"{len(self.verdicts)} verdicts agreed, {sum(down for down, _ in self.verdicts)} with a VM down "
+               f"and {sum(missing for _, missing in self.verdicts)} with a replica missing")
 
     def shortcomings(self):
         if self.operations >= ENOUGH_OPERATIONS and 2 * self.done <= self.operations:
