@@ -34,7 +34,6 @@ ROW(LEAVE_INTERRUPTED, "interrupted-membership-change/leave", FAULT, "'pvecm lea
 /* ------------------------------------------------------------------ reports that are missing */
 
 #define CHECK_DAEMON "Check it on {node}: systemctl status {daemon}"
-#define CHECK_CLOCK "Correct that node's clock if it is wrong. Otherwise check the daemon on {node}: systemctl status {daemon}"
 #define REPORTED "{daemon} [last reported {age} ago|has not reported yet]"
 
 ROW(STALE_NODE, "stale-report", UNKNOWN, "The state of {node} is unknown: " REPORTED, CHECK_DAEMON, .flags = ALLOWS_UPDATE)
@@ -42,8 +41,9 @@ ROW(STALE_HA, "stale-report/ha", UNKNOWN, "The HA state of {node} is unknown: " 
 ROW(STALE_CHECKS, "stale-report/checks", UNKNOWN, "The state of the storages, links and replicas of {node} is unknown: " REPORTED,
     CHECK_DAEMON, .flags = ALLOWS_UPDATE)
 ROW(STALE_DISKS, "stale-report/disks", UNKNOWN, "The disks and pools of {node} are unknown: " REPORTED, CHECK_DAEMON, .flags = ALLOWS_UPDATE)
-ROW(STALE_STORAGES, "stale-report/storages", UNKNOWN, "The storages of {node} are unknown: " REPORTED, CHECK_CLOCK, .flags = ALLOWS_UPDATE)
-ROW(STALE_LINKS, "stale-report/links", UNKNOWN, "The links of {node} are unknown: " REPORTED, CHECK_CLOCK, .flags = ALLOWS_UPDATE)
+ROW(STALE_STORAGES, "stale-report/storages", UNKNOWN, "The storages of {node} are unknown: " REPORTED, CHECK_DAEMON, .flags = ALLOWS_UPDATE)
+ROW(STALE_LINKS, "stale-report/links", UNKNOWN, "The links of {node} are unknown: " REPORTED,
+    "Check on {node} whether it can connect to Corosync: journalctl -u {daemon} -u corosync", .flags = ALLOWS_UPDATE)
 ROW(NO_CRM, "recovery", FAULT, "{daemon} of node '{node}' does not respond, so recoveries were not checked", CHECK_DAEMON)
 ROW(NO_PLAN, "no-plan", UNKNOWN, "It is unknown whether a failover would work: {daemon} on {node} does not respond",
     CHECK_DAEMON, .flags = ALLOWS_UPDATE)

@@ -3,8 +3,6 @@ import type { Wording } from '../core/sentence.ts';
 /* German for the catalogue of findings, src/monitor/core/catalogue_rows.h. tests/ui/findings.test.ts compares them. */
 
 const CHECK_DAEMON = 'Prüfen Sie ihn auf {node}: systemctl status {daemon}';
-const CHECK_CLOCK =
-    'Stellen Sie die Uhr dieses Knotens, falls sie falsch geht. Prüfen Sie sonst den Dienst auf {node}: systemctl status {daemon}';
 const REPORTED = '{daemon} hat sich [zuletzt vor {age}|noch nicht] gemeldet';
 const EXPLAIN = 'Worauf sie wartet, zeigt: ha-manager explain {vmid}';
 const HELD = 'Die Wiederherstellung von VM {vmid} ist blockiert';
@@ -114,8 +112,11 @@ export const deFindings: Record<string, Wording> = {
         CHECK_DAEMON,
     ],
     'stale-report/disks': [`Die Platten und Pools von {node} sind unbekannt: ${REPORTED}`, CHECK_DAEMON],
-    'stale-report/storages': [`Die Speicher von {node} sind unbekannt: ${REPORTED}`, CHECK_CLOCK],
-    'stale-report/links': [`Die Links von {node} sind unbekannt: ${REPORTED}`, CHECK_CLOCK],
+    'stale-report/storages': [`Die Speicher von {node} sind unbekannt: ${REPORTED}`, CHECK_DAEMON],
+    'stale-report/links': [
+        `Die Links von {node} sind unbekannt: ${REPORTED}`,
+        'Prüfen Sie auf {node}, ob er sich mit Corosync verbinden kann: journalctl -u {daemon} -u corosync',
+    ],
     recovery: ['{daemon} auf {node} antwortet nicht, daher wurden die Wiederherstellungen nicht geprüft', CHECK_DAEMON],
     'no-plan': ['Es ist unbekannt, ob ein Failover gelänge: {daemon} auf {node} antwortet nicht', CHECK_DAEMON],
     'failover-unknown': [
