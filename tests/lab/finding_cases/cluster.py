@@ -1,4 +1,5 @@
 """Findings that concern all of HA, and failures of daemons."""
+from finding_catalogue import named_commands
 from finding_proof import (NODES, RECEIVER, VERDICT, View, case, current, eventually, get, ha_vm, idle_vm, lab, on,
                            replicate, see, undo, undo_lab, whole, write)
 
@@ -87,8 +88,8 @@ def hung_cfsd():
     whole()
     on("node3", f"kill -STOP {pid}")
     found = see("stale-report", node="node3", daemon="quorate-cfsd")
-    on("node3", f"kill -KILL {pid}")
-    restarted(found)
+    on("node3", f"{named_commands(found['remedy'])[0]}; kill -KILL {pid}; systemctl start quorate-cfsd")
+    found.ends()
 
 
 @case("alone", "config-file/unchecked", "no-evidence")

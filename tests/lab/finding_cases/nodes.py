@@ -6,8 +6,8 @@ import time
 from pathlib import Path
 
 from finding_catalogue import named_commands
-from finding_proof import (IDLE, NODES, case, current, eventually, expect, get, ha_vm, idle_vm, lab, notifications, on, see,
-                           undo, undo_lab, until, whole)
+from finding_proof import (IDLE, NODES, VERDICT, case, current, eventually, expect, get, ha_vm, idle_vm, lab,
+                           notifications, on, see, undo, undo_lab, until, whole)
 
 CONF = "/etc/pve/corosync.conf"
 LOCAL_CONF = "/etc/corosync/corosync.conf"
@@ -132,20 +132,44 @@ def cluster_shutdown():
     found.fix()
 
 
-@case("hosts", "clock", "stale-report/storages", "stale-report/links")
+@case("hosts", "clock")
 def wrong_clock():
-    lab("clock", "node3", -7200)
+    lab("clock", "node3", 7200)
     undo_lab("clock", "node3", 0)
-    findings = [see(row, node="node3") for row in ("clock", "stale-report/storages", "stale-report/links")]
+    found = see("clock", node="node3")
     lab("clock", "node3", 0)
-    for found in findings:
-        found.ends()
-    # A node without storages has none to report.
+    found.ends()
+
+
+@case("hosts", "stale-report/storages")
+def first_storage():
+    """A node without storages has none to report. It gets one while its daemon hangs, whose other reports last for 35 s."""
     for storage in get("node3", "/nodes/node3/storage"):
         on("node3", f"pvesm set {storage['storage']} --disable 1")
         undo("node3", f"pvesm set {storage['storage']} --disable 0")
-    time.sleep(3)
-    findings[1].ends()
+    time.sleep(5)
+    eventually(lambda: expect("stale-report" not in on("node2", f"{VERDICT} --output-format json", check=False),
+                              "a node without storages counts as stale"))
+    lab("daemon", "stop", "node3", "schedd")
+    undo_lab("daemon", "start", "node3", "schedd")
+    on("node3", "pvesm set local --disable 0")
+    found = see("stale-report/storages", node="node3")
+    found.run_named("systemctl status", "node3")
+    lab("daemon", "start", "node3", "schedd")
+    found.ends()
+
+
+@case("hosts", "stale-report/links")
+def full_shared_memory():
+    """A new connection to Corosync needs files in /dev/shm."""
+    enlarge = "mount -o remount,size=512m /dev/shm"
+    undo("node3", enlarge)
+    on("node3", """systemctl stop quorate-schedd
+        mount -o remount,size=$(df --output=used /dev/shm | tail -n 1 | xargs)k /dev/shm; systemctl start quorate-schedd""")
+    found = see("stale-report/links", node="node3")
+    on("node3", "grep -E 'No space|mmap' /var/log/quorate/corosync.log")  # in the place of journalctl
+    on("node3", enlarge)
+    found.ends()
 
 
 @case("hosts", "zfs-degraded")

@@ -22,7 +22,7 @@ def new_option():
     on("node2", "echo 'summary-schedule: daily' >> /etc/pve/datacenter.cfg")
     found = see("version/option")
     edit("node2", "/etc/pve/datacenter.cfg", "/^summary-schedule/d")
-    found.ends()
+    found.ends(becomes="version")
 
 
 @case("releases", "version/too-old")
