@@ -152,13 +152,13 @@ is "$(node pvesh get /nodes/node1/tasks --vmid 111 --typefilter qmdestroy --outp
 node umount "$folder" && node pvesm free local:111/vm-111-disk-0.raw; ok "it is deleted by hand"
 
 # --- a lock that stays ----------------------------------------------------------------------------
-# The rollback must last until it is killed.
-sh 'cp /usr/bin/qemu-img /run/qemu-img && printf "%s\n" "#!/bin/sh" "[ \"\$1\" != snapshot ] || sleep 5" \
-    "exec /run/qemu-img \"\$@\"" > /run/slow && chmod +x /run/slow'
+# The rollback must last until it is killed. The sandbox of qemu-img runs only programs below /usr/lib.
+sh 'd=/usr/lib/apt; mount -t tmpfs slow $d && cp /bin/sh /usr/bin/sleep /usr/bin/qemu-img $d &&
+    printf "%s\n" "#!$d/sh" "[ \"\$1\" != snapshot ] || $d/sleep 5" "exec $d/qemu-img \"\$@\"" > /run/slow && chmod +x /run/slow'
 node qm create 110 --memory 32 --virtio0 local:0.01,format=qcow2 && node qm snapshot 110 first
 node mount --bind /run/slow /usr/bin/qemu-img
 cut KILL qmrollback 'grep "^lock: rollback" /etc/pve/qemu-server/110.conf' 'qm rollback 110 first'
-node umount --lazy /usr/bin/qemu-img
+node umount --lazy /usr/bin/qemu-img /usr/lib/apt
 soon 30 "worker ended without result" "the cluster's task list shows that a killed task has ended" sh \
     'pvesh get /cluster/tasks --output-format json | jq -r ".[] | select(.type == \"qmrollback\").status"'
 soon 30 vm-locked/rollback "the verdict reports a rollback that was killed" findings node1 vm-locked vmid=110
