@@ -295,8 +295,8 @@ take_lost_vm(Search *search, JsonObject *row)
     JsonObject *vm = hit(outage, vmid, 0);
 
     outage->is_partial = false;
-    json_object_set_int_member(vm, "dead", 1);
-    if (json_object_has_member(fields, "same-disks")) {
+    json_object_set_int_member(vm, "dead", time_s);
+    if (json_object_has_member(fields, "shared")) {
         json_object_set_int_member(vm, "lost", 0);
     }
 }
@@ -360,6 +360,18 @@ find_start(const Search *search, uint32_t vmid, int64_t begin_s, bool *is_first)
     return nullptr;
 }
 
+/* @dead_s: when the end of its run was noticed, which the next start may have done */
+static JsonObject *
+find_restart(const Search *search, uint32_t vmid, int64_t dead_s)
+{
+    ACTIVITY_FOR_EACH (task, g_hash_table_lookup(search->tasks, GUINT_TO_POINTER(vmid))) {
+        if (activity_is(task, "type", "qmstart") && q_json_int(task, "endtime", 0) >= dead_s) {
+            return task;
+        }
+    }
+    return nullptr;
+}
+
 /* In an orderly shutdown, HA migrates a VM or stops it with a task. Without one, the VM has run on
  * for an unknown time. */
 static void
@@ -394,6 +406,12 @@ follow_vm(const Search *search, const Outage *outage, JsonObject *vm)
 {
     uint32_t vmid = (uint32_t)q_json_int(vm, "vmid", 0);
     int64_t begin_s = q_json_int(vm, "begin", 0);
+
+    /* The node has worked on after its last sign of life, so a start before its loss is no restart.
+     */
+    if (outage->failover != nullptr && outage->orderly == nullptr) {
+        begin_s = MAX(begin_s, q_json_int(outage->failover, "begin_s", 0));
+    }
     g_autoptr(JsonObject) destroyed = json_object_new();
     JsonObject *now = g_hash_table_lookup(search->resources, GUINT_TO_POINTER(vmid)) ?: destroyed;
     int64_t start_s = search->records->now_s - q_json_int(now, "uptime", 0);
@@ -411,8 +429,14 @@ follow_vm(const Search *search, const Outage *outage, JsonObject *vm)
         }
     } else {
         bool is_offline = outage->is_ongoing && activity_is(now, "node", outage->node);
+        JsonObject *restart = find_restart(search, vmid, q_json_int(vm, "dead", INT64_MAX));
         bool is_restarted =
-            json_object_has_member(vm, "dead") && activity_is(now, "status", "running");
+            restart != nullptr
+            || (json_object_has_member(vm, "dead") && activity_is(now, "status", "running"));
+
+        if (restart != nullptr && activity_is(restart, "node", outage->node)) {
+            json_object_set_int_member(vm, "lost", 0);
+        }
 
         json_object_set_string_member(vm, "outcome",
                                       is_restarted                            ? "restarted"

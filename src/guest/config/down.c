@@ -119,8 +119,7 @@ node_event(CfsClient *cfs, uint32_t vmid, const char *node)
     bool is_here = g_str_equal(node, cfs_client_node(cfs));
 
     notify_event_set_field(event, "cause", GUEST_DOWN_WITH_NODE);
-    notify_event_set_field(event, "same-disks",
-                           is_here || has_only_shared_disks(cfs, vmid) ? "1" : nullptr);
+    notify_event_set_field(event, "shared", has_only_shared_disks(cfs, vmid) ? "1" : nullptr);
     if (!is_here || is_notified(cfs, notify_event_field(event, "vmid"), node)) {
         notify_event_set_field(event, "silent", "1");
     }

@@ -318,8 +318,8 @@ test_failure_after_reboot(void)
     activity_records_init(&records, SINCE_S, NOW_S);
     add_notice(&records, 2490, "vm-down", "'vmid':'112','cause':'node'");
     add_task(&records.tasks, 2450, "node3", "qmstart", 112, "OK");
-    add_notice(&records, 2440, "vm-down", "'vmid':'111','cause':'node','same-disks':'1'");
-    add_notice(&records, 2430, "vm-down", "'vmid':'110','cause':'node','same-disks':'1'");
+    add_notice(&records, 2440, "vm-down", "'vmid':'111','cause':'node','shared':'1'");
+    add_notice(&records, 2430, "vm-down", "'vmid':'110','cause':'node','shared':'1'");
     add_condition(&records, 2320, "node-down", "begin", ",'left':'2300','vms':'110,111'");
     add_notice(&records, 2000, "node-shutdown", "'action':'reboot'");
     add_task(&records.tasks, 2430, "node1", "qmstart", 110, "OK");
@@ -333,6 +333,39 @@ test_failure_after_reboot(void)
         "    VM 112: downtime unknown, lost writes unknown\n");
 }
 
+/* VM 103 starts between the last sign of life of node3 and its failure, and never runs again. */
+static void
+test_start_before_loss(void)
+{
+    g_auto(ActivityRecords) records;
+
+    activity_records_init(&records, SINCE_S, NOW_S);
+    add_failover(&records, 100, 1);
+    add_condition(&records, 2023, "node-down", "begin", ",'left':'2003','vms':'103'");
+    add_task(&records.tasks, 2000, "node3", "qmstart", 103, "OK");
+    add(&records.resources, "{'type':'qemu','vmid':103,'node':'node3','status':'stopped'}");
+    assert_outages_text(&records, "  1970-01-01 00:33:20 node3 went offline for an unknown time\n"
+                                  "    VM 100: down for 10 s, lost the writes of at most 39 s\n"
+                                  "    VM 103: stopped now, and no start is recorded\n");
+}
+
+/* A VM with local disks keeps its writes only on its own node. */
+static void
+test_quick_reset(void)
+{
+    g_auto(ActivityRecords) records;
+
+    activity_records_init(&records, SINCE_S, NOW_S);
+    add_notice(&records, 2000, "vm-down", "'vmid':'101','cause':'node'");
+    add_notice(&records, 2000, "vm-down", "'vmid':'100','cause':'node'");
+    add_task(&records.tasks, 2020, "node3", "qmstart", 100, "OK");
+    add_task(&records.tasks, 2020, "node1", "qmstart", 101, "OK");
+    assert_outages_text(&records,
+                        "  1970-01-01 00:33:20 node3 booted after a failure at an unknown time\n"
+                        "    VM 100: down for an unknown time, no writes lost\n"
+                        "    VM 101: down for an unknown time, lost writes unknown\n");
+}
+
 static void
 test_noticed_late(void)
 {
@@ -340,7 +373,7 @@ test_noticed_late(void)
 
     activity_records_init(&records, SINCE_S, NOW_S);
     add_notice(&records, 8020, "vm-down", "'vmid':'110','cause':'node'");
-    add_notice(&records, 5100, "vm-down", "'vmid':'100','cause':'node','same-disks':'1'");
+    add_notice(&records, 5100, "vm-down", "'vmid':'100','cause':'node','shared':'1'");
     add_notice(&records, 5000, "vm-down", "'vmid':'100','cause':'node'");
     add(&records.resources,
         "{'type':'qemu','vmid':100,'node':'node3','status':'running','uptime':10}");
@@ -451,6 +484,8 @@ main(int argc, char **argv)
     g_test_add_func("/activity/repeated", test_repeated);
     g_test_add_func("/activity/orderly", test_orderly);
     g_test_add_func("/activity/failure-after-reboot", test_failure_after_reboot);
+    g_test_add_func("/activity/start-before-loss", test_start_before_loss);
+    g_test_add_func("/activity/quick-reset", test_quick_reset);
     g_test_add_func("/activity/noticed-late", test_noticed_late);
     g_test_add_func("/activity/screen", test_screen);
     return g_test_run();
