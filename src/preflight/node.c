@@ -3,6 +3,7 @@
 #include "base/sorted.h"
 #include "ha/core/model/shutdown_mode.h"
 #include "ha/core/model/snapshot.h"
+#include "monitor/core/sentence.h"
 #include "preflight/jobs.h"
 #include "preflight/protection.h"
 
@@ -41,9 +42,9 @@ why_no_quorum(HaTrial *trial, const char *node)
     }
     if (fault != NULL || offline->len == 0)
         return fault != NULL ? fault : g_strdup("the other nodes have too few votes");
-    g_ptr_array_add(offline, NULL);
-    g_autofree char *names = ha_statement_list((const char *const *)offline->pdata);
-    return g_strdup_printf(offline->len > 2 ? "%s are down" : "%s is down", names);
+    g_autoptr(JsonObject) facts = json_object_new();
+    json_object_set_array_member(facts, "nodes", q_json_strings(offline));
+    return sentence_make("{nodes} {nodes:is|are} down", facts);
 }
 
 /* Only a VM that is tied to its node's lease is suspended. One that HA migrates there will be. */

@@ -27,18 +27,6 @@ static const struct {
 };
 /* clang-format on */
 
-char *
-ha_statement_list(const char *const *words)
-{
-    GString *list = g_string_new(NULL);
-
-    for (size_t i = 0; words[i] != NULL; i++) {
-        g_string_append(list, i == 0 ? "" : words[i + 1] != NULL ? ", " : " and ");
-        g_string_append(list, words[i]);
-    }
-    return g_string_free(list, FALSE);
-}
-
 JsonObject *
 ha_statement_stays_down(uint32_t vmid, const char *const *nodes, HaDownCause cause, const char *why)
 {

@@ -23,9 +23,6 @@ typedef enum {
     HA_DOWN_ALREADY, /* it is outside HA, and its node is offline now */
 } HaDownCause;
 
-/** ha_statement_list: (transfer full): "a", "a and b", "a, b and c" */
-char *ha_statement_list(const char *const *words);
-
 /**
  * ha_statement_stays_down:
  * @nodes: (nullable): the nodes that fail

@@ -61,6 +61,7 @@ check_routes(Survey *survey, const NotifyContext *context, const NotifyLedger *l
         { "node-down", survey->cluster->nodes->len > 1 },
         { "ha-error", survey->uses_ha },
         { "vm-crashed", true },
+        { "vm-down", true },
         { "vm-paused", true },
         { "storage", true },
         { "replication", jobs != nullptr && jobs->len > 0 },
