@@ -44,6 +44,10 @@ isnt "$(n pvesm list local --content backup)" "*qemu-104*" "which leaves no arch
 soon 30 "*exit [!0]*" "a migration is cancelled" n cat /run/106.log
 for vmid in 105 106; do soon 30 paused "VM $vmid is paused on its node" state $vmid; done
 
+# A paused QEMU keeps the files that were passed to it.
+n qm stop 103 > /dev/null && within 90 n test ! -e /var/lib/vz/images/103/vm-103-disk-0.raw
+ok "the target of the failed disk move is deleted when the VM has stopped"
+
 # The VM loses its LUN while its memory is sent.
 n sh -c "cp $work/boot $work/own108; truncate -s 1M $work/own108 $work/other108" && map 8 own108 &&
     n qm create 108 --memory 16 --vga none --virtio0 direct:lun8 > /dev/null && n qm start 108 > /dev/null &&
