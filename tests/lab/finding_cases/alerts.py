@@ -2,7 +2,8 @@
 import time
 
 from finding_catalogue import named_commands
-from finding_proof import ROWS, WAIT_S, case, current, eventually, expect, ha_vm, lab, notifications, on, see, undo_lab, until
+from finding_proof import (ROWS, WAIT_S, case, current, eventually, expect, ha_vm, lab, notifications, on, see, undo_lab,
+                           until)
 
 STABLE_S = 600  # a link counts as flapping until it has been stable for so long
 

@@ -1,7 +1,7 @@
 """Findings during an upgrade from the latest release. Each case continues with the cluster of the one before."""
 from finding_proof import case, edit, lab, on, see, until, whole
 
-DATABASE = "/var/lib/pve-cluster"
+DATABASE, IMAGE = "/var/lib/pve-cluster", "/var/lib/vz/image"
 UPGRADED = "/var/lib/quorate/upgraded"  # see lab_use_two_releases in lib.sh
 
 
@@ -27,11 +27,11 @@ def new_option():
 
 @case("releases", "version/too-old")
 def image_from_before_the_upgrade():
-    on("node3", f"systemctl stop quorate-cfsd; cp -a {DATABASE} /var/lib/vz/image")
+    on("node3", f"systemctl stop quorate-cfsd; cp -a {DATABASE} {IMAGE}")
     for node in ("node3", "node1", "node2"):
         upgrade(node)
     until("node1", "pvecm status | grep 'Cluster version' && ! pvecm status | grep 'waits for'")
-    reboot_after("node3", f"systemctl stop quorate-cfsd; rm -r {UPGRADED} {DATABASE}/*; cp -a /var/lib/vz/image/. {DATABASE}")
+    reboot_after("node3", f"systemctl stop quorate-cfsd; rm -r {UPGRADED} {DATABASE}/*; cp -a {IMAGE}/. {DATABASE}")
     found = see("version/too-old", node="node3")
     upgrade("node3")
     found.ends()
