@@ -78,10 +78,11 @@ on node2 qm stop 100
 soon 60 "" "until it is stopped on purpose" down
 
 lab power off node3
-soon 120 "101:offline 104:offline 107:offline 110:offline 125:local" "the VMs of a lost node are named" down
+soon 120 "101:offline 104:offline 107:offline 110:offline 125:offline" "the VMs of a lost node are named" down
 same "$(evidence 101 .status) $(evidence 113 .status)" "down stopped" "and their evidence differs from that of a stopped one"
-on node1 sh -ec "$(command_of 101)" > /dev/null
-within 60 guest_runs_on 101 node1; ok "the printed command runs one of them elsewhere"
+! on node1 sh -ec "$(command_of 101)" > /dev/null 2>&1; ok "the printed command starts none of them elsewhere"
+on node1 sh -ec "$(on node1 qm recover 101 --node-is-off node3 2>&1 | sed -n 's/.*to run it here: //p')" > /dev/null
+within 60 guest_runs_on 101 node1; ok "the remedy's steps do"
 lab power on node3
 within 180 guest_runs_on 107 node3
 soon 60 "104:node 110:node 125:node" "those that the node has not started again stay named" down
@@ -92,5 +93,5 @@ soon 60 125:node "until they are started or destroyed" down
 on node3 qm set 107 --onboot 0 > /dev/null
 on node3 pvesh create /nodes/node3/status --command reboot
 within 120 guest_is_nowhere 107
-soon 120 125:local "an orderly reboot stops its VMs on purpose" down
+soon 120 125:offline "an orderly reboot stops its VMs on purpose" down
 soon 180 125:node "and forgets no VM that is down" down
