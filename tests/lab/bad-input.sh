@@ -167,7 +167,7 @@ completes "pveum user modify root@p" pam
 completes "pveum acl modify / --roles PVEA" $'PVEAdmin\nPVEAuditor'
 completes "ha-manager rules remove " ""
 same "$(on node2 env "COMP_LINE=qm rollback 100 " COMP_POINT=16 quorate complete)" before "and snapshots"
-is "$(on node1 pvesm remove shared 2>&1)" "*VM 100 will not be able to start again*" "who removes a storage in use is told"
+is "$(on node1 pvesm remove shared 2>&1)" "*VM 100 will not be able to start again*" "removing a storage in use warns of its VMs"
 on node1 pvesm add dir shared --path /mnt/shared --shared 1 --content images > /dev/null
 caught_up node2
 on node2 qm delsnapshot 100 before > /dev/null; on node2 qm set 100 --delete scsi0 > /dev/null
